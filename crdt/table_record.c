@@ -40,6 +40,12 @@ static uint64_t schedule_tag_of(const struct definition *definition)
     hasher_add(&hasher, settings.b, sizeof settings.b);
     hasher_add_u64(&hasher, definition->schedule_version);
     hasher_add_u64(&hasher, definition->since);
+    for (size_t i = 0; i < definition->trigger_id_count; i++) {
+        const struct trigger_id *id = &definition->trigger_ids[i];
+        hasher_add_u64(&hasher, id->schedule_version);
+        hasher_add_u64(&hasher, id->since);
+        hasher_add_u64(&hasher, id->number);
+    }
     const struct hash tag = hasher_finish(&hasher);
     return bytes_load(tag.b, sizeof(uint64_t));
 }

@@ -154,9 +154,9 @@ static struct due *due_new(const struct definition *definition)
     return due;
 }
 
-static void set_bounds(const struct definition *definition, struct due *due)
+static void set_bounds(const struct definition *definition, uint64_t since, struct due *due)
 {
-    due->after_ms = stamp_wall_ms(definition->since);
+    due->after_ms = stamp_wall_ms(since);
     due->last_ms = LIMIT_WALL_MS_MAX;
     if (definition->not_before_ms)
         due->after_ms = MAX_OF(due->after_ms, definition->not_before_ms - 1);
@@ -180,7 +180,7 @@ int due_open(const struct definition *definition, size_t trigger, const struct z
         due_free(due);
         return outcome;
     }
-    set_bounds(definition, due);
+    set_bounds(definition, trigger_id_at(definition, trigger).since, due);
     *ret = due;
     return 0;
 }

@@ -16,7 +16,6 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/peer_reply.h"
 #include "node/core/reconcile/reconciler.h"
-#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
@@ -122,7 +121,6 @@ void core_free(struct core *core)
     groups_deinit(&core->groups);
     voter_deinit(&core->voter);
     inquiries_deinit(&core->self.inquiries);
-    retired_deinit(&core->ingest.retired);
     held_deinit(&core->ingest.held);
     refused_deinit(&core->ingest.refused);
     ledger_writer_deinit(&core->ledger.writer);

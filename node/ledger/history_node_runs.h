@@ -2,11 +2,6 @@
 //
 // Each node fires such a job for itself, so the ledger has records only of the tasks. The row of the run is
 // derived here, and so is a row for each node that should have a task but has written nothing.
-//
-// Nodes that follow their own upstream tasks fire at different times, so an edit of the triggers can fall
-// between them. Their tasks then differ in schedule version, and perhaps in the number of the trigger. They
-// form one run under the earliest version. A trigger's number is part of the causes further down the chain,
-// so there the tasks are matched by their root and lineage (struct ledger_root) instead.
 #ifndef NODE_LEDGER_HISTORY_NODE_RUNS_H
 #define NODE_LEDGER_HISTORY_NODE_RUNS_H
 
@@ -19,7 +14,6 @@ struct history_nodes {
     // Returns the nodes that should have a task in `run`, as an array that the caller frees.
     struct node_id *(*find_expected)(const void *context, const struct history_item *run, size_t *ret_count);
     const struct history_item *wanted; // a run to list even if it has fewer than two tasks, or NULL
-    history_filter *follows_edit;      // true if an edit may have given the row's run several causes
 };
 
 // Adds the derived rows, replacing any from an earlier call, and sorts the history. A run with a single task

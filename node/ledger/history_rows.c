@@ -246,11 +246,6 @@ struct attempts_key history_run_key(const struct history_item *row)
 {
     struct attempts_key key = row->key;
     key.target = (struct node_id){{0}};
-    if (row->run_schedule_version) {
-        key.schedule_version = row->run_schedule_version;
-        key.trigger = row->run_trigger;
-        key.cause = row->run_cause;
-    }
     return key;
 }
 
@@ -264,9 +259,7 @@ static int compare_parent(const struct history_item *left, const struct history_
         order = sorted_by_int64(&left->key.due_ms, &right->key.due_ms);
     if (order)
         return order;
-    if (left->key.schedule_version == right->key.schedule_version &&
-        left->key.trigger == right->key.trigger && !left->run_schedule_version &&
-        !right->run_schedule_version)
+    if (left->key.schedule_version == right->key.schedule_version && left->key.trigger == right->key.trigger)
         return memcmp(&left->key.cause, &right->key.cause, HASH_SIZE); // the usual case, without the copies
     const struct attempts_key left_key = history_run_key(left), right_key = history_run_key(right);
     return attempts_key_compare(&left_key, &right_key);

@@ -61,11 +61,6 @@ struct history_item {
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     bool was_withheld; // a skip record says that the upstream task had not succeeded; a run may have followed
     bool is_derived;   // no record stands behind this row (history_node_runs.h)
-    // For a node's task, the schedule version, trigger and cause of its run (history_node_runs.h). If the
-    // version is 0, they are those in `key`.
-    uint64_t run_schedule_version;
-    struct hash run_cause;
-    uint16_t run_trigger;
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history

@@ -193,3 +193,14 @@ struct bytes row_cause_record(const struct event_row *row)
         return row->is.claim.cause_record;
     return row->kind == EVENT_ROW_RESULT ? row->is.result.cause_record : row->is.skip.cause_record;
 }
+
+struct ledger_occurrence row_cursor_subject(const struct ledger_cursor *cursor)
+{
+    struct ledger_occurrence subject = {.incarnation = cursor->incarnation,
+                                        .schedule_version = cursor->schedule_version,
+                                        .trigger = cursor->trigger,
+                                        .target = cursor->target,
+                                        .due_ms = cursor->decided_ms};
+    memcpy(subject.job, cursor->job, sizeof subject.job);
+    return subject;
+}

@@ -79,6 +79,7 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
         codec_check(codec, !trigger->period_ms || trigger->period_ms >= LIMIT_PERIOD_MS_MIN);
         codec_check(codec, !trigger->name || definition_is_pattern(trigger->name));
         break;
+    case DEFINITION_NONE:
     case DEFINITION_BOOT:
         break;
     case DEFINITION_MEMBER:
@@ -158,6 +159,13 @@ static const struct codec_field REPLACED_FIELDS[] = {
     CODEC_INSTANT(2, struct definition_replaced, until_ms),
 };
 static const struct codec_record REPLACED = {CODEC_ROWS(REPLACED_FIELDS, struct definition_replaced)};
+
+static const struct codec_field TRIGGER_ID_FIELDS[] = {
+    CODEC_NUMBER(1, struct trigger_id, schedule_version, 1, INT64_MAX),
+    CODEC_STAMP(2, struct trigger_id, since),
+    CODEC_NUMBER(3, struct trigger_id, number, 0, LIMIT_TRIGGER_COUNT_MAX - 1),
+};
+static const struct codec_record TRIGGER_ID = {CODEC_ROWS(TRIGGER_ID_FIELDS, struct trigger_id)};
 
 static const struct codec_field VARIABLE_FIELDS[] = {
     CODEC_TEXT(1, struct definition_pair, key, LIMIT_TEXT_SIZE_MAX),
@@ -275,6 +283,11 @@ bool definition_needs_kill_settings(const struct definition *definition)
            definition->kill_signal != DEFINITION_KILL_SIGNAL_TERM;
 }
 
+static bool lists_trigger_ids(const struct definition *definition)
+{
+    return definition->trigger_id_count;
+}
+
 static const struct {
     char name[NAME_SIZE];
     bool (*applies)(const struct definition *definition);
@@ -282,6 +295,7 @@ static const struct {
                      {FEATURES_FILES, definition_has_files},
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
+                     {FEATURES_TRIGGER_IDS, lists_trigger_ids},
                      {FEATURES_ENSURE, definition_is_ensured}};
 
 // Returns the bit of the feature's index in DERIVED_NEEDS, or 0.
@@ -339,6 +353,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, definition_is_zone(definition->zone) || definition_is_rule_zone(definition->zone));
     codec_check(codec, incarnation_exists(definition->incarnation));
     // Listings hide a transient job, so it must not be able to start without a run request.
+    codec_check(codec, trigger_ids_are_valid(definition));
     codec_check(codec, !definition->trigger_count || !transient_is_job(definition->name));
     definition_read_needs(codec, definition);
     for (size_t i = 0; i < definition->not_node_count; i++)
@@ -402,6 +417,9 @@ static const struct codec_field FIELDS[] = {
 
     CODEC_PARTS(20, struct definition, triggers, trigger_count, LIMIT_TRIGGER_COUNT_MAX,
                 struct definition_trigger, &TRIGGER),
+    CODEC_PARTS(1100, struct definition, trigger_ids, trigger_id_count, LIMIT_TRIGGER_COUNT_MAX,
+                struct trigger_id, &TRIGGER_ID),
+    CODEC_STAMP(1101, struct definition, relaxed_since),
     CODEC_TEXT(21, struct definition, zone, LIMIT_NAME_SIZE_MAX),
     CODEC_NUMBER(24, struct definition, catch_up, 0, DEFINITION_CATCH_UP_ALL),
     CODEC_SPAN(25, struct definition, catch_up_within_ms),
@@ -545,6 +563,9 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->replaced_count = of->replaced_count;
     definition->schedule_version = of->schedule_version;
     definition->since = of->since;
+    definition->trigger_ids = of->trigger_ids;
+    definition->trigger_id_count = of->trigger_id_count;
+    definition->relaxed_since = of->relaxed_since;
     definition->retry_since = of->retry_since;
     definition->ensured_since = of->ensured_since;
     definition->source = of->source;

@@ -13,9 +13,11 @@
 #include "proto/record/resources.h"
 #include "proto/record/spread_settings.h"
 #include "proto/record/task_list.h"
+#include "proto/record/trigger_id.h"
 
 enum definition_trigger_kind {
-    DEFINITION_CRON = 1,
+    DEFINITION_NONE, // only from trigger_by_number()
+    DEFINITION_CRON,
     DEFINITION_EVERY,
     DEFINITION_AT,
     DEFINITION_EVENT,
@@ -230,6 +232,10 @@ struct definition {
 
     const struct definition_trigger *triggers;
     size_t trigger_count;
+    const struct trigger_id *trigger_ids; // read them through trigger_id.h
+    size_t trigger_id_count;
+    uint64_t
+        relaxed_since; // stamp of the last edit that eased a kept trigger's blackouts, dates or pacing, or 0
     // time zone, such as "UTC", "Europe/Berlin", "local" or "TZ=JST-9"; never empty, and never a path that
     // leaves the zone directory
     const char *zone;

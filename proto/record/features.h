@@ -35,6 +35,8 @@ struct definition;
 #define FEATURES_CHUNK_TALLIES "chunk-tallies" // since 1.2: control_tally.chunks
 #define FEATURES_TOPICS        "topics"        // since 1.2: message_query.subscribes
 
+#define FEATURES_TRIGGER_IDS "trigger-ids" // since 1.2: definition.trigger_ids
+
 enum {
     FEATURES_COUNT_MAX = 32,
     FEATURES_DRAINED_TAG = 12, // announces that the node is drained

@@ -49,6 +49,8 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
     struct phrase phrase;
     phrase_init(&phrase, out, TRIGGER_TEXT_SIZE);
     switch (trigger->kind) {
+    case DEFINITION_NONE:
+        break;
     case DEFINITION_CRON:
         phrase_add(&phrase, "cron %s", trigger->expression);
         break;

@@ -111,7 +111,7 @@ void active_runs_notice_retries(const struct active_runs *runs, const char *job,
 
 static bool has_same_join(const struct definition *before, const struct definition *after, size_t trigger)
 {
-    if (!after || trigger >= after->trigger_count)
+    if (!after)
         return false;
     const struct hash old = upstream_join_settings(before, trigger),
                       new = upstream_join_settings(after, trigger);
@@ -147,7 +147,7 @@ struct active_join active_runs_find_join(const struct client *origin, const stru
         if (!awaited)
             continue;
         snprintf(join.awaited, sizeof join.awaited, "%s", awaited);
-        join.is_continued = has_same_join(before, after, i);
+        join.is_continued = has_same_join(before, after, trigger_id_at(before, i).number);
     }
     return join;
 }

@@ -45,13 +45,14 @@ static int add_listener(void *context, const struct job_view *view)
     const struct definition *definition = &view->signed_.definition;
     char name[NAME_JOB_SIZE];
     name_join_job(waiting->event->namespace_name, waiting->event->name, name);
-    for (size_t i = 0; i < definition->trigger_count && definition->since < waiting->event->stamp; i++) {
+    for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind != DEFINITION_EVENT || trigger->from == DEFINITION_FROM_NODES ||
-            !name_glob(trigger->name, name))
+            !name_glob(trigger->name, name) || trigger_id_at(definition, i).since >= waiting->event->stamp)
             continue;
         struct listener *listener = APPEND(waiting->listeners, waiting->count, waiting->capacity);
-        *listener = (struct listener){.trigger = (uint16_t)i, .quiet_ms = trigger->quiet_ms};
+        *listener =
+            (struct listener){.trigger = trigger_id_at(definition, i).number, .quiet_ms = trigger->quiet_ms};
         memcpy(listener->job, view->job, sizeof listener->job);
         break;
     }

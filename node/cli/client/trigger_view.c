@@ -129,6 +129,8 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
     struct phrase phrase;
     phrase_init(&phrase, out, EXPLAIN_TEXT_SIZE);
     switch (trigger->kind) {
+    case DEFINITION_NONE:
+        break;
     case DEFINITION_CRON:
     case DEFINITION_EVERY:
     case DEFINITION_AT:

@@ -90,8 +90,10 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
     struct trigger *window = open_window(query->definition, trigger);
     char job[NAME_JOB_SIZE];
     name_join_job(query->definition->namespace_name, query->definition->name, job);
-    const struct upstream_trigger of = {
-        .downstream = job, .trigger = trigger, .index = (uint16_t)query->trigger, .window = window};
+    const struct upstream_trigger of = {.downstream = job,
+                                        .trigger = trigger,
+                                        .index = trigger_id_at(query->definition, query->trigger).number,
+                                        .window = window};
     const struct upstream_result deciding =
         query->root ? (struct upstream_result){.root = *query->root, .ended_ms = query->until_ms}
                     : find_latest(client, trigger, query->until_ms);

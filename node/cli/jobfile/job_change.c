@@ -56,6 +56,8 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->nodes_since = 0;
     definition->schedule_version = 1;
     definition->since = stamp;
+    definition->relaxed_since = 0;
+    definition->trigger_id_count = 0;
     definition->retry_since = 0;
     definition->ensured_since = definition_is_ensured(definition) ? stamp : 0;
 }
@@ -105,8 +107,6 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
         job_change_set_first(definition, before->incarnation + 2, stamp);
         return;
     }
-    struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
-    bool is_same = hash_equal(&wanted, &present);
     definition->incarnation = before->incarnation;
     definition->version = before->version + 1;
     definition->stamp = stamp;
@@ -117,8 +117,7 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->replaced = base->replaced;
     definition->replaced_count =
         definition_list_replaced(before, &base->id, stamp_wall_ms(stamp), base->replaced);
-    definition->schedule_version = MIN_OF(before->schedule_version + !is_same, (uint64_t)INT64_MAX);
-    definition->since = is_same ? before->since : stamp;
+    trigger_ids_inherit(definition, before, base->trigger_ids);
     definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;
     definition->ensured_since = ensured_since(definition, before);
 }

@@ -2,8 +2,8 @@
 //
 // The first version of a job starts a new incarnation, a number that distinguishes it from deleted jobs of
 // the same name. That number is odd, and one higher than the number in the last deletion. A later version
-// refers to the version that it was edited from. The schedule has a version of its own, which changes only
-// with the triggers, time zone and calendar modifiers, so that other edits never make a due time fire again.
+// refers to the version that it was edited from. Its triggers keep their identity
+// (proto/record/trigger_id.h).
 #ifndef NODE_CLI_JOBFILE_JOB_CHANGE_H
 #define NODE_CLI_JOBFILE_JOB_CHANGE_H
 
@@ -28,6 +28,7 @@ struct job_change_base {
     struct hash settles[LIMIT_SETTLED_COUNT_MAX];
     size_t settle_count;
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // filled by job_change_set_next()
+    struct trigger_id trigger_ids[LIMIT_TRIGGER_COUNT_MAX];        // likewise
 };
 // Makes `definition` the version after `base`. It then points into `base`.
 void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp);

@@ -277,3 +277,27 @@ void demand_nodes_deinit(struct demand_nodes *nodes)
     arena_deinit(&nodes->arena);
     *nodes = (struct demand_nodes){0};
 }
+
+int demand_fit_triggers(struct session *session, struct definition *definition,
+                        const struct definition *before)
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    if (!definition->trigger_id_count || session->has_trigger_ids)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
+    session->has_trigger_ids = true;
+    for (const struct control_member *node = nodes.members; node < nodes.members + nodes.count; node++) {
+        if (features_has(&node->features, FEATURES_TRIGGER_IDS))
+            continue;
+        session->has_trigger_ids = false;
+        if (node->has_unknown_features && before->trigger_id_count)
+            continue;
+        if (node->is_worker && !demand_may_run(&session->signer, definition, node))
+            continue;
+        print_notice("%s: causes from before this edit may no longer run, because node %s %s older than 1.2",
+                     definition->name, node->name, node->has_unknown_features ? "may be" : "is");
+        trigger_ids_renew(definition, before);
+        break;
+    }
+    return COMMAND_DONE;
+}

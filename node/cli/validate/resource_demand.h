@@ -25,6 +25,10 @@ int demand_check(struct session *session, const struct definition *definition) W
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes) WARN_UNUSED;
 
+// Makes all triggers of an edit of `before` new, with a notice, if a peer or a worker of the job is too old
+// to keep their identities.
+int demand_fit_triggers(struct session *session, struct definition *definition,
+                        const struct definition *before) WARN_UNUSED;
 // Prints a notice if every node that the job selects is offline. If there are `targets`, only those count.
 void demand_notice_offline(struct client *client, const struct definition *definition,
                            const struct node_id *targets, size_t target_count);

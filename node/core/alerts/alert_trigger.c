@@ -66,7 +66,7 @@ static struct subject *get_subject(struct scan *scan, const struct node_id *id)
 // Returns the alert channel's trigger.
 static const struct definition_trigger *trigger_of(const struct scan *scan)
 {
-    return &jobs_definition(scan->schedule->jobs, scan->job)->triggers[scan->trigger];
+    return trigger_by_number(jobs_definition(scan->schedule->jobs, scan->job), scan->trigger);
 }
 
 // --- alerts already sent ---
@@ -181,8 +181,8 @@ static bool is_covered(const struct scan *scan, const struct job *job, const str
 static void count_missed(struct scan *scan)
 {
     const struct health *health = &scan->schedule->sources->health;
-    const int64_t fresh_ms =
-        MAX_OF(stamp_wall_ms(scan->job->spec.since), scan->schedule->self->wall_ms - ALERT_FRESH_MS);
+    const int64_t fresh_ms = MAX_OF(stamp_wall_ms(jobs_since(scan->job, scan->trigger)),
+                                    scan->schedule->self->wall_ms - ALERT_FRESH_MS);
     const struct job *counted = NULL;
     for (size_t i = 0; i < health->report_count; i++) {
         const struct health_report *report = &health->reports[i];
@@ -233,8 +233,8 @@ static void add_chunk(struct scan *scan, const struct job *job, const struct hea
     const struct node_id id = alert_batch_subject(job->name);
     struct subject *subject = get_subject(scan, &id);
     const int64_t alerted_ms = subject->history.delivered.at_ms;
-    const int64_t fresh_ms =
-        MAX_OF(stamp_wall_ms(scan->job->spec.since), scan->schedule->self->wall_ms - ALERT_FRESH_MS);
+    const int64_t fresh_ms = MAX_OF(stamp_wall_ms(jobs_since(scan->job, scan->trigger)),
+                                    scan->schedule->self->wall_ms - ALERT_FRESH_MS);
     const bool is_known =
         stamp_wall_ms(job->spec.since) <= alerted_ms && summary->bad_ms < alerted_ms + ALERT_REMINDER_MS;
     if (is_known || summary->bad_ms <= MAX_OF(fresh_ms, alerted_ms))
@@ -356,7 +356,7 @@ static bool is_in_doubt(const struct scan *scan, const struct subject *subject, 
 static void send_alerts(struct scan *scan, bool is_first_try)
 {
     const struct alert_rules rules = {.wall_ms = scan->schedule->self->wall_ms,
-                                      .since_ms = stamp_wall_ms(scan->job->spec.since),
+                                      .since_ms = stamp_wall_ms(jobs_since(scan->job, scan->trigger)),
                                       .grace_ms = (int64_t)trigger_of(scan)->delay_ms};
     for (size_t i = 0; i < scan->count && scan->in_flight_count < ALERT_TRIGGER_IN_FLIGHT_MAX; i++) {
         const struct subject *subject = &scan->subjects[i];

@@ -42,7 +42,7 @@ static int64_t default_grace_ms(const struct search *search)
         const struct trigger_state *state = &job->triggers[i];
         const int64_t own_ms =
             state->compiled ? due_period_ms(state->compiled, search->wall_ms) : state->end_period_ms;
-        if (own_ms > 0 && definition->triggers[i].kind != DEFINITION_AT)
+        if (own_ms > 0 && trigger_by_number(definition, i)->kind != DEFINITION_AT)
             period_ms = MIN_OF(period_ms, own_ms);
     }
     const uint64_t duration_ms =
@@ -84,8 +84,8 @@ static int64_t allowance_ms(const struct search *search, const struct attempts_k
     if (search->job->spec.expect_within_ms)
         return 0;
     const struct definition *definition = jobs_definition(search->schedule->jobs, search->job);
-    const bool is_of_boot = !search->job->spec.is_ensured && key->trigger < definition->trigger_count &&
-                            definition->triggers[key->trigger].kind == DEFINITION_BOOT;
+    const bool is_of_boot =
+        !search->job->spec.is_ensured && trigger_by_number(definition, key->trigger)->kind == DEFINITION_BOOT;
     if (!definition->time_limit_ms ||
         (definition->time_limit_ms == DEFINITION_TIME_LIMIT_MS_NONE && !is_of_boot))
         return DEFINITION_TIME_LIMIT_MS_DEFAULT;
@@ -189,8 +189,9 @@ static void find_skipped(struct search *search)
     if (!skips->first_ms || !is_late_by_records(search, since_ms) ||
         skips->last_ms < MAX_OF(jobs_resumed_ms(job), services_up_since_ms(search->schedule->jobs, job)))
         return;
-    const int64_t end_ms =
-        job->trigger_count ? blackout_until_ms(job->triggers, since_ms + grace_ms(search)) : 0;
+    const int64_t end_ms = job->trigger_count ? blackout_until_ms(&job->triggers[job->trigger_count - 1],
+                                                                  since_ms + grace_ms(search))
+                                              : 0;
     if (is_late(search, MAX_OF(end_ms, jobs_resumed_ms(job))))
         add(search, skips->first_ms, reason_make(REASON_OVERDUE_SKIPPED, skips->reason).packed);
 }
@@ -270,7 +271,7 @@ static bool was_suspended(const struct jobs *jobs, const struct job *job, int64_
     if (!job || !job->row || (*budget)-- <= 0)
         return false;
     if (job->spec.is_paused || jobs_resumed_ms(job) >= since_ms ||
-        (job->trigger_count && blackout_until_ms(job->triggers, since_ms)))
+        (job->trigger_count && blackout_until_ms(&job->triggers[job->trigger_count - 1], since_ms)))
         return true;
     const struct definition *definition = job->spec.has_dependencies ? jobs_definition(jobs, job) : NULL;
     for (size_t i = 0; definition && i < definition->trigger_count; i++) {

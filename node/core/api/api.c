@@ -104,13 +104,6 @@ static bool matches_request(const struct answer *answer, const struct event_row 
         return row->kind == EVENT_ROW_LOG_ENTRY;
     if (answer->job[0] && strcmp(answer->job, occurrence->job) != 0)
         return false;
-    if (answer->split_root.lineage) {
-        const struct ledger_root *root = row->kind == EVENT_ROW_CLAIM    ? &row->is.claim.root
-                                         : row->kind == EVENT_ROW_RESULT ? &row->is.result.root
-                                                                         : &row->is.skip.root;
-        return strcmp(answer->split_job, occurrence->job) == 0 &&
-               root->lineage == answer->split_root.lineage && root->time_ms == answer->split_root.time_ms;
-    }
     if (answer->kind == CONTROL_WHY && answer->at_ms && occurrence->due_ms)
         return occurrence->due_ms <= answer->at_ms && answer->at_ms <= row_last_due_ms(row);
     return answer->kind != CONTROL_WAIT || hash_equal(&answer->cause, &occurrence->cause);

@@ -238,9 +238,6 @@ const struct job *api_find_with_offline(const struct api *api, const struct answ
                                         const char *after);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run);
-// Asks for the tasks that a run in the answer's history may have under another id after an edit
-// (job/chain_edits.h), once per request. Returns true if a query was sent, which invalidates `run`.
-bool api_query_split_run(struct api *api, struct answer *answer, const struct history_item *run);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

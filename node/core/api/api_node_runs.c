@@ -13,7 +13,6 @@
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"
-#include "node/core/job/chain_edits.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
@@ -198,11 +197,6 @@ static bool is_per_node(const void *context, const struct history_item *row)
            version.definition->spread == DEFINITION_SPREAD_ALL;
 }
 
-static bool follows_edit(const void *context, const struct history_item *row)
-{
-    return chain_edits_may_split(((const struct grouping *)context)->api->jobs, row);
-}
-
 static const struct due *find_trigger(const void *context, const struct history_item *row)
 {
     const struct api *api = ((const struct grouping *)context)->api;
@@ -216,34 +210,16 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
     const struct grouping grouping = {
         api, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
         !wanted && fleet_is_worker(api->fleet, &api->self->id), .answer = answer};
-    history_group_nodes(history, &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected,
-                                                         wanted, follows_edit});
+    history_group_nodes(history,
+                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
 }
 
 void api_group_own_tasks(const struct api *api, struct answer *answer)
 {
     const struct grouping grouping = {api, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
                                       .is_own_only = true, .expects_paced = true, .answer = answer};
-    history_group_nodes(&answer->history, &(struct history_nodes){&grouping, find_trigger, is_per_node,
-                                                                  find_expected, NULL, follows_edit});
-}
-
-bool api_query_split_run(struct api *api, struct answer *answer, const struct history_item *run)
-{
-    const struct job *job = find_job(api, run);
-    bool lacks_start = false;
-    for (size_t i = 1; i <= run->task_count; i++)
-        lacks_start |= !run[i].run_count;
-    if (!job || !lacks_start || answer->split_root.lineage || !run->root.lineage ||
-        !chain_edits_may_split(api->jobs, run))
-        return false;
-    struct effect_query query = {.job = answer->split_job, .cause = run->key.cause};
-    query_add_root(&query, run->root.time_ms, history_time_ms(run));
-    memcpy(answer->split_job, run->job, sizeof answer->split_job);
-    answer->split_root = run->root;
-    history_drop_derived(&answer->history);
-    peer_query_fleet(api->ingest, answer, &query);
-    return true;
+    history_group_nodes(&answer->history,
+                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, NULL});
 }
 
 uint32_t api_count_offline(const struct api *api, const struct job *job)

@@ -62,11 +62,12 @@ static void add_causes_of(const struct api *api, struct node_causes *causes, con
                       (struct node_cause){job,
                                           {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
                                           row->body.stamp});
-    for (uint16_t i = 0; i < definition->trigger_count; i++)
-        for (size_t k = 0; definition->triggers[i].kind == DEFINITION_EVENT && k < self->events.count; k++) {
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        for (size_t k = 0;
+             trigger_by_number(definition, i)->kind == DEFINITION_EVENT && k < self->events.count; k++) {
             const struct event_set_item *event = self->events.items[k];
-            if (event->expires_ms > self->wall_ms && event->stamp > job->spec.since &&
-                event_trigger_matches(self, definition, &definition->triggers[i], event))
+            if (event->expires_ms > self->wall_ms && event->stamp > jobs_since(job, i) &&
+                event_trigger_matches(self, definition, trigger_by_number(definition, i), event))
                 add_cause(api, causes,
                           (struct node_cause){job, {.trigger = i, .cause = event->id.hash}, event->stamp});
         }

@@ -49,11 +49,12 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
         due->skip = LEDGER_OPEN;
 }
 
-// Returns the job of this due time, or NULL if the job was deleted or its schedule has changed.
+// Returns the job of this due time, or NULL if the job was deleted or its trigger is gone.
 static const struct job *find_job(const struct api *api, const struct history_item *due)
 {
     const struct job *job = jobs_find_incarnation(api->jobs, due->job, due->incarnation);
-    return job && job->row && job->spec.schedule_version == due->key.schedule_version ? job : NULL;
+    return job && job->row && jobs_find_trigger(job, due->key.schedule_version, due->key.trigger) ? job
+                                                                                                  : NULL;
 }
 
 const struct due *api_find_trigger(const void *api, const struct history_item *due)
@@ -69,7 +70,8 @@ static uint64_t step_ms(const struct api *api, const struct history_item *due)
     if (due->count <= 1 || !api_find_trigger(api, due))
         return 0;
     const struct job *job = find_job(api, due);
-    const struct definition_trigger *trigger = &jobs_definition(api->jobs, job)->triggers[due->key.trigger];
+    const struct definition_trigger *trigger =
+        trigger_by_number(jobs_definition(api->jobs, job), due->key.trigger);
     return trigger->kind == DEFINITION_EVERY ? trigger->period_ms : 0;
 }
 
@@ -80,8 +82,8 @@ static void describe_trigger(const struct api *api, const struct history_item *d
     const struct job *job = find_job(api, due);
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     text[0] = 0;
-    if (definition && due->key.trigger < definition->trigger_count)
-        trigger_text_print(&definition->triggers[due->key.trigger], text);
+    if (definition && trigger_by_number(definition, due->key.trigger)->kind != DEFINITION_NONE)
+        trigger_text_print(trigger_by_number(definition, due->key.trigger), text);
 }
 
 // Says so in `row` if one of these tasks of a rollout with files waits for its node (failover_recovery.c).

@@ -113,28 +113,12 @@ static void finish_last_run(struct api *api, struct answer *lookup)
     answer_end(api->answers, lookup);
 }
 
-// Completes the oldest run of the reply that the limit, or a lookup by id, may have cut in two. Returns true
-// if a query was sent.
-static bool complete_split_run(struct api *api, struct answer *answer)
-{
-    size_t end = 0;
-    for (size_t count = 0; end < answer->history.count && count < answer->limit; end++)
-        count += api_passes_filter(api, answer, &answer->history.items[end]);
-    while (end-- > 0)
-        if (answer->history.items[end].task_count &&
-            api_query_split_run(api, answer, &answer->history.items[end]))
-            return true;
-    return false;
-}
-
 void api_runs_done(struct api *api, struct answer *answer)
 {
     const int64_t deleted_ms = answer->history_end.deleted_ms;
     answer->reaches_end = deleted_ms && deleted_ms >= answer->since_ms;
     api_split_history(api, answer);
     api_sort_history(api, answer, &answer->history);
-    if (complete_split_run(api, answer))
-        return;
     if (!answer->run_prefix[0])
         history_merge(&answer->history, api_find_trigger, api);
     if (!answer->run_prefix[0])

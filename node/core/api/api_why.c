@@ -282,7 +282,7 @@ static struct reason explain_absence(const struct api *api, const struct job *jo
         return copy_of(problem ? problem : REASON_CONST(WHY_NOT_DUE));
     if (why->due_ms > api->self->wall_ms)
         return reason_make(REASON_WHY_IN_FUTURE, suspension_of(job).packed);
-    if (why->due_ms <= stamp_wall_ms(job->spec.since))
+    if (why->due_ms <= stamp_wall_ms(jobs_since(job, why->trigger)))
         return reason_make(REASON_WHY_BEFORE_SCHEDULE);
     return job->suspension ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
 }
@@ -555,8 +555,7 @@ void api_why_done(struct api *api, struct answer *answer)
     api_sort_history(api, answer, &answer->history);
     const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
-        if (due ? api_query_live_copy(api, answer) || api_query_split_run(api, answer, due)
-                : query_later_runs(api, answer))
+        if (due ? api_query_live_copy(api, answer) : query_later_runs(api, answer))
             return;
         if (!answer->at_ms) {
             answer->at_ms = newest_ms(api, answer, due);

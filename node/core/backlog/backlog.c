@@ -319,17 +319,6 @@ bool backlog_has_undecided(const struct job *job, int64_t at_ms)
     return false;
 }
 
-bool backlog_has_schedule(const struct job *job, uint64_t schedule_version)
-{
-    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
-        const struct backlog_lane *lane = &job->backlog->lanes[i];
-        if (lane->edge.kind != BACKLOG_DELIVERY && lane->edge.key.schedule_version == schedule_version &&
-            lane->count + lane->tail_count > 0)
-            return true;
-    }
-    return false;
-}
-
 static void flush_lane(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
 {
     const size_t kept_count = MIN_OF(backlog_count_ready(lane), (size_t)BACKLOG_HEAD_COUNT);

@@ -90,8 +90,6 @@ void backlog_rewind(struct backlogs *backlogs, struct job *job);
 // Returns true if a row from before the Unix time `at_ms` may be held up by the disk or by records in
 // transit. Later runs wait for that. The first page after a rewind may also hold the proofs of claimed runs.
 bool backlog_has_undecided(const struct job *job, int64_t at_ms);
-// Returns true if rows of that version of the job's schedule are waiting.
-bool backlog_has_schedule(const struct job *job, uint64_t schedule_version);
 
 // --- for backlog_admission.c ---
 

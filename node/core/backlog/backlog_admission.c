@@ -17,6 +17,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/dropped_causes.h"
+#include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 
@@ -35,6 +36,7 @@ struct pass { // one examination of one lane
     struct backlog_lane *lane;
     struct trigger_state *state; // NULL unless the lane is paced, and belongs to the job's current schedule
     int64_t counted_ms;          // the trigger's drops up to this Unix time have their record
+    int64_t relaxed_ms;          // causes up to this Unix time were decided under stricter limits
     int64_t throttle_ms,
         started_ms; // the trigger's throttle, and the time of the last cause that started a run
 };
@@ -298,7 +300,8 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
     if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
         (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);
-    if (pass->state && blackout_skip_check(schedule, job, pass->state->trigger, at_ms))
+    if ((at_ms <= pass->relaxed_ms && !source->is_durable) ||
+        (pass->state && blackout_skip_check(schedule, job, pass->state->trigger, at_ms)))
         return leaves(BACKLOG_DROPPED);
     if (is_throttled(pass, row))
         return count_row(pass, row);
@@ -366,8 +369,7 @@ static struct pass begin_pass(struct schedule *schedule, struct job *job, struct
         return pass;
     if (!source_of(schedule, &lane->edge)->is_paced)
         lane->budget = SIZE_MAX;
-    else if (backlog_is_responsible(job) && key->schedule_version == job->spec.schedule_version &&
-             key->trigger < job->trigger_count)
+    else if (backlog_is_responsible(job) && jobs_find_trigger(job, key->schedule_version, key->trigger))
         pass.state = &job->triggers[key->trigger];
     else if (job->row && jobs_definition(schedule->jobs, job)->rate)
         lane->budget = MIN_OF(lane->budget, (size_t)jobs_definition(schedule->jobs, job)->rate);
@@ -376,8 +378,12 @@ static struct pass begin_pass(struct schedule *schedule, struct job *job, struct
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     lane->budget = rate_budget(&pass, definition);
     pass.counted_ms = dropped_until_ms(pass.state);
-    pass.throttle_ms = (int64_t)definition->triggers[key->trigger].throttle_ms;
+    pass.throttle_ms = (int64_t)trigger_by_number(definition, key->trigger)->throttle_ms;
     pass.started_ms = pass.throttle_ms ? cause_last_started_ms(schedule->sources, job, key->trigger) : 0;
+    if (definition->relaxed_since)
+        pass.relaxed_ms =
+            MIN_OF(stamp_wall_ms(definition->relaxed_since),
+                   MAX_OF(pass.counted_ms, cause_last_started_ms(schedule->sources, job, key->trigger) - 1));
     return pass;
 }
 
@@ -488,16 +494,24 @@ static bool is_in_line(const struct backlog_lane *lane)
     return lane->wait == REASON_WAITS_FOR_TURN;
 }
 
-void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted, bool may_continue)
+void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t removed, bool is_deleted,
+                          bool may_continue)
 {
     const struct ledger_skip skip = dropped_end_outcome(is_deleted, job->spec.is_paused);
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
     dropped_end_schedule(schedule, job);
+    blackout_skip_flush(schedule, job);
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        if (removed >> i & 1)
+            joins_end(schedule->sources, job, i, &skip);
     if (!job->backlog)
         return;
     for (size_t i = 0; i < job->backlog->lane_count; i++) {
         struct backlog_lane *lane = &job->backlog->lanes[i];
-        const bool is_current = lane->edge.key.schedule_version == job->spec.schedule_version;
+        const bool is_current =
+            jobs_find_trigger(job, lane->edge.key.schedule_version, lane->edge.key.trigger);
+        if (is_current && !(removed >> lane->edge.key.trigger & 1))
+            continue;
         if (source_of(schedule, &lane->edge)->is_durable ? !is_deleted
                                                          : may_continue && (!is_current || is_in_line(lane)))
             continue;
@@ -510,9 +524,10 @@ void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_de
                                                      : stamp_wall_ms(lane->head[lane->count - 1].row.stamp));
             range->count += lane->count + lane->tail_count;
         }
+
         backlog_drop_lane(&schedule->backlogs, job, lane);
     }
-    for (size_t i = 0; job->ownership.role == OWNER_STATE_OWNER && i < job->trigger_count; i++)
+    for (size_t i = 0; backlog_is_responsible(job) && i < job->trigger_count; i++)
         if (ranges[i].count && ranges[i].first_ms)
             schedule_write_range(schedule, job, &job->triggers[i], &ranges[i], &skip);
     backlog_flush(&schedule->backlogs, job);

@@ -45,9 +45,9 @@ struct backlog_source {
 void backlog_admission_init(struct schedule *schedule, const struct backlog_source *const *sources);
 // Cancels the row that `katydid queue` shows with this run id, if there is one.
 void backlog_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
-// Call before an edit or deletion ends the job's schedule. If `may_continue`, the runs that wait only for
-// their turn are claimed under the old version. The others get a skip record, because the next schedule takes
-// only later causes.
-void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted, bool may_continue);
+// Call before the schedule changes. Counts in one row what waits for each trigger in the bit set `removed`.
+// If `may_continue`, causes that only wait for their turn stay, and run under the replaced version.
+void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t removed, bool is_deleted,
+                          bool may_continue);
 
 #endif

@@ -27,7 +27,7 @@ static bool is_reviewer(const struct schedule *schedule, const struct job *job,
                         const struct backlog_lane *lane)
 {
     if (!job->row || job->spec.is_per_node || backlog_is_responsible(job) ||
-        lane->edge.key.schedule_version != job->spec.schedule_version ||
+        !jobs_find_trigger(job, lane->edge.key.schedule_version, lane->edge.key.trigger) ||
         fleet_is_worker(schedule->fleet, &schedule->self->id))
         return false;
     // What a bystander has seen, for example from its side of a partition, starts nothing

@@ -302,7 +302,7 @@ void clock_begin(struct ingest *ingest)
         for (size_t k = 0; k < job->trigger_count; k++) {
             struct trigger_state *state = &job->triggers[k];
             cursor_mark_loaded(state);
-            cursor_merge(state, stamp_wall_ms(job->spec.since));
+            cursor_merge(state, stamp_wall_ms(jobs_since(job, k)));
             clock->written_ms = MAX_OF(clock->written_ms, state->cursor.decided_ms);
             clock->certain_ms = MAX_OF(clock->certain_ms, state->cursor.loaded_ms - CLOCK_BACK_MS);
         }

@@ -103,12 +103,12 @@ static bool has_ended(const struct jobs *jobs, const struct job *job, const stru
 
 // --- the source of the backlog ---
 
-// Replaces the key if its cause has been claimed under an earlier schedule.
+// Replaces the key if its cause has been claimed by the trigger that this one replaces.
 static void find_earlier_claim(const struct job *job, struct attempts_key *key)
 {
     struct attempts_key other = *key;
-    for (uint64_t back = 0; back <= LIMIT_REPLACED_COUNT_MAX && back < job->spec.schedule_version; back++) {
-        other.schedule_version = job->spec.schedule_version - back;
+    for (uint64_t back = 0; back <= LIMIT_REPLACED_COUNT_MAX && back < key->schedule_version; back++) {
+        other.schedule_version = key->schedule_version - back;
         for (other.trigger = 0; other.trigger < LIMIT_TRIGGER_COUNT_MAX; other.trigger++)
             if (attempts_is_handled(&job->attempts, &other)) {
                 *key = other;
@@ -137,13 +137,15 @@ static bool bind(struct schedule *schedule, const struct job *job, struct backlo
     const struct definition_trigger *trigger = inbox_trigger((enum inbox_source)row->origin, definition);
     if (!trigger)
         return false;
-    row->key = cause_key(schedule->sources, job, (uint16_t)(trigger - definition->triggers), &row->key.cause);
+    row->key = cause_key(schedule->sources, job,
+                         trigger_id_at(definition, (size_t)(trigger - definition->triggers)).number,
+                         &row->key.cause);
     if (!row->proof.size)
         return true;
     const struct delivery delivery = delivery_of_row(row);
     row->not_before_ms =
         delivery_runs_start_ms(definition, trigger, row->stamp, !hash_is_zero(&delivery.event.delivery));
-    if (job->spec.schedule_version > 1)
+    if (row->key.schedule_version > 1)
         find_earlier_claim(job, &row->key);
     return true;
 }

@@ -96,7 +96,7 @@ static void record_orphans(const struct inbox_read *read)
     // Holders that give up the same deliveries write the same occurrence.
     const struct hash cause = hash_tagged("katydid-orphans", bytes_of(&read->range, sizeof read->range));
     struct attempts_key key = cause_key(schedule->sources, job, 0, &cause);
-    key.schedule_version -= key.schedule_version > 1;
+    key.schedule_version = job->spec.schedule_version - (job->spec.schedule_version > 1);
     schedule_write_skip(schedule, job, &key, 0,
                         &(struct ledger_skip){.count = 1, .status = LEDGER_MISSED, .reason = reason.packed});
 }

@@ -26,6 +26,7 @@
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/triggers.h"
+#include "node/core/triggers/unclaimed_request.h"
 #include "proto/base/arena.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
@@ -421,7 +422,7 @@ void ingest_apply_changes(struct ingest *ingest)
     }
     for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));) {
         manual_runs_execute(ingest->schedule, row);
-        retired_on_request(ingest, &row->body);
+        unclaimed_request_inquire_deleted(ingest->schedule, row);
     }
     for (struct reconcile_item dropped; table_pop_dropped(&ingest->self->table, &dropped);)
         ingest_drop_record(ingest, &dropped.id, dropped.stamp);

@@ -9,8 +9,8 @@
 
 #include "node/core/ingest/held_records.h"
 #include "node/core/ingest/refused_records.h"
+#include "node/core/job/jobs.h"
 #include "node/core/query/node_metrics.h"
-#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/ingest_outcome.h"
 #include "proto/base/bytes.h"
 
@@ -25,7 +25,6 @@ struct ingest {
     struct runs *runs;
     struct schedule *schedule;
     struct takeovers *takeovers;
-    struct retired_schedules retired;
     struct held_records held;
     struct refused_records refused;
     struct timeout sweep_timer;  // of ingest/withdrawals.c

@@ -29,7 +29,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/reconcile/retired_schedules.h"
+#include "node/core/reconcile/removed_triggers.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/history_deletion.h"
 #include "node/core/replication/ledger.h"
@@ -47,6 +47,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
+#include "node/core/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/definition_validator.h"
 #include "proto/base/bytes.h"
@@ -137,7 +138,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         deny(job, fault.packed);
     for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++) {
         struct trigger_state *state = &job->triggers[i];
-        OWN(state, block_step_ms) = block_step_ms(&definition->triggers[i]);
+        OWN(state, block_step_ms) = block_step_ms(trigger_by_number(definition, i));
         jobs_compile_trigger(job, definition, state, zone);
         if (state->compiled || state->blackout)
             due_set_meter(state->compiled ? state->compiled : state->blackout->limits, steps);
@@ -169,20 +170,15 @@ static int64_t own_join_ms(const struct ingest *ingest, const struct job *job)
     return joined_ms > ingest->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, ingest->self->wall_ms);
 }
 
-// Recreates the job's trigger states for a new schedule. Each trigger's cursor (the time up to which its due
-// times are handled) is set to the schedule's start. The exception is a start in the future while the
-// database is loading, when the clock cannot be trusted: the cursors then start at 0 and are advanced by the
-// values stored on disk.
-static void reset_triggers(const struct ingest *ingest, struct job *job, const struct definition *definition)
+// Sets the cursor of a new trigger to its start. The exception is a start in the future while the database is
+// loading, when the clock cannot be trusted: the cursor then starts at 0 and is advanced by the values on
+// disk.
+static void start_cursor(const struct ingest *ingest, const struct job *job, struct trigger_state *state)
 {
-    int64_t decided_ms =
-        ingest->self->is_ready || !is_ahead(ingest, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
-    decided_ms = MAX_OF(MAX_OF(decided_ms, job->low_water_ms), own_join_ms(ingest, job));
-    jobs_reset_triggers(job, definition->trigger_count);
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        cursor_reset(&job->triggers[i], decided_ms);
-        cursor_mark_written(&job->triggers[i]);
-    }
+    const uint64_t since = jobs_since(job, state->trigger);
+    const int64_t since_ms = ingest->self->is_ready || !is_ahead(ingest, since) ? stamp_wall_ms(since) : 0;
+    cursor_reset(state, MAX_OF(MAX_OF(since_ms, job->low_water_ms), own_join_ms(ingest, job)));
+    cursor_mark_written(state);
 }
 
 static bool is_postdated(const struct ingest *ingest, const struct node_id *signer)
@@ -268,7 +264,7 @@ static void forget_foreign_tasks(const struct ingest *ingest, struct job *job)
 {
     for (size_t i = job->attempts.count; i-- > 0;) {
         const struct attempts_row due = job->attempts.items[i];
-        if (due.attempt_count && !retired_concerns(ingest, &due.key.target) &&
+        if (due.attempt_count && !node_id_equal(&due.key.target, &ingest->self->id) &&
             node_id_equal(&due.attempts[0].epoch.node, &due.key.target))
             attempts_remove(&job->attempts, &due.key);
     }
@@ -289,17 +285,14 @@ static void update_spread(struct ingest *ingest, struct job *job, const struct d
 }
 
 // Passes over the due times up to the stamp `since`, because the schedule did not apply on this node then.
-// The cursors are written at once, because after a restart nothing else shows that.
-static void pass_over(struct ingest *ingest, struct job *job, uint64_t since)
+// The cursor is written at once, because after a restart nothing else shows that.
+static void pass_over(struct ingest *ingest, struct job *job, struct trigger_state *state, uint64_t since)
 {
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        struct trigger_state *state = &job->triggers[i];
-        cursor_merge(state, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
-        const struct ledger_cursor cursor =
-            jobs_cursor(ingest->jobs, job, state->trigger, state->cursor.decided_ms);
-        ledger_writer_cursor(ingest->ledger, &cursor);
-        cursor_mark_written(state);
-    }
+    cursor_merge(state, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
+    const struct ledger_cursor cursor =
+        jobs_cursor(ingest->jobs, job, state->trigger, state->cursor.decided_ms);
+    ledger_writer_cursor(ingest->ledger, &cursor);
+    cursor_mark_written(state);
 }
 
 // Returns true if the job's trigger states were made for the schedule of the row's active definition. The
@@ -308,7 +301,25 @@ static bool has_schedule(const struct ingest *ingest, const struct job *job, str
 {
     return job->row && job->incarnation == row->incarnation &&
            job->spec.schedule_tag == row->active->schedule_tag &&
-           job->trigger_count == table_definition(&ingest->self->table, row)->trigger_count;
+           job->trigger_count == trigger_number_end(table_definition(&ingest->self->table, row));
+}
+
+// Returns the bit set of the job's triggers that the row's active definition has too.
+static uint32_t find_kept(const struct ingest *ingest, const struct job *job, struct table_job *row)
+{
+    if (has_schedule(ingest, job, row))
+        return UINT32_MAX;
+    const struct definition *definition = table_definition(&ingest->self->table, row);
+    uint32_t kept = 0;
+    if (job->incarnation != row->incarnation ||
+        job->spec.is_per_node != (definition->spread == DEFINITION_SPREAD_ALL))
+        return 0;
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct trigger_id id = trigger_id_at(definition, i);
+        const struct trigger_state *state = jobs_find_trigger(job, id.schedule_version, id.number);
+        kept |= (uint32_t)(state && state->signed_since == id.since) << id.number;
+    }
+    return kept;
 }
 
 // Returns the stamp up to which this node has followed the job's new schedule before, or 0. A concurrent edit
@@ -333,24 +344,21 @@ static uint64_t followed_until(const struct ingest *ingest, const struct job *jo
 
 // Leaves the past due times of a schedule that arrives late to a query of the fleet. They may have run in
 // another partition, and this node's takeover has asked only about the schedule that it knew then.
-static void hold_past(struct ingest *ingest, struct job *job)
+static void hold_past(struct ingest *ingest, struct job *job, struct trigger_state *state)
 {
     const int64_t wall_ms = ingest->self->wall_ms;
-    if (job->spec.is_per_node || job->ownership.role == OWNER_STATE_NONE ||
-        stamp_wall_ms(job->spec.since) > wall_ms - EVIDENCE_RETURN_MS)
+    if (job->ownership.role == OWNER_STATE_NONE ||
+        stamp_wall_ms(jobs_since(job, state->trigger)) > wall_ms - EVIDENCE_RETURN_MS)
         return;
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        struct trigger_state *state = &job->triggers[i];
-        if (!state->end_period_ms)
-            open_hold_until(ingest->jobs, job, state, wall_ms);
-        else if (state->cursor.decided_ms + state->end_period_ms < wall_ms)
-            cursor_merge(state, wall_ms); // a run of the fixed delay may have ended just now
-    }
+    if (!state->end_period_ms)
+        open_hold_until(ingest->jobs, job, state, wall_ms);
+    else if (state->cursor.decided_ms + state->end_period_ms < wall_ms)
+        cursor_merge(state, wall_ms); // a run of the fixed delay may have ended just now
 }
 
 // Records this node's tasks as skipped for the time in which it followed edits that a revocation has voided.
 // Other nodes may have run theirs, and those runs would wait for this node for good.
-static void skip_voided(struct ingest *ingest, struct job *job)
+static void skip_voided(struct ingest *ingest, struct job *job, const struct trigger_state *state)
 {
     const struct ledger_skip skip = {.status = LEDGER_SKIPPED,
                                      .reason = REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM)};
@@ -360,25 +368,51 @@ static void skip_voided(struct ingest *ingest, struct job *job)
             record->stamp > job->spec.since && record->schedule_tag != job->spec.schedule_tag)
             from_ms = MIN_OF(from_ms, stamp_wall_ms(record->stamp));
     from_ms = MAX_OF(MAX_OF(from_ms, job->low_water_ms), own_join_ms(ingest, job));
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        struct trigger_state past = job->triggers[i];
-        if (from_ms >= past.cursor.decided_ms)
-            continue;
-        cursor_reset(&past, from_ms);
-        (void)schedule_skip_until(ingest->schedule, job, &past, job->triggers[i].cursor.decided_ms, &skip);
-    }
+    if (from_ms >= state->cursor.decided_ms)
+        return;
+    struct trigger_state past = *state;
+    cursor_reset(&past, from_ms);
+    (void)schedule_skip_until(ingest->schedule, job, &past, state->cursor.decided_ms, &skip);
 }
 
-static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition)
+static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition,
+                           uint32_t kept)
 {
     const uint64_t followed = followed_until(ingest, job, definition);
     OWN(job, spec).schedule_version = definition->schedule_version;
     OWN(job, spec).schedule_tag = job->row->active->schedule_tag;
     OWN(job, spec).signed_since = definition->since;
     OWN(job, spec).since = effective_since(ingest, definition->since);
-    reset_triggers(ingest, job, definition);
-    if (ingest->self->is_ready && followed > job->spec.since)
-        pass_over(ingest, job, followed);
+    jobs_reset_triggers(job, definition, kept);
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        if (kept >> i & 1)
+            continue;
+        start_cursor(ingest, job, &job->triggers[i]);
+        if (ingest->self->is_ready && followed > jobs_since(job, i))
+            pass_over(ingest, job, &job->triggers[i], followed);
+    }
+}
+
+// Settles the past of the triggers that are new, and of all if the edit has selected this node.
+static void settle_past(struct ingest *ingest, struct job *job, const struct definition *definition,
+                        uint32_t kept)
+{
+    if (job->spec.is_per_node &&
+        !(ingest->self->is_ready && jobs_runs_on(ingest->jobs, job, &ingest->self->id)))
+        return;
+    // An attached worker has not seen the versions that excluded it.
+    const bool has_missed_edits =
+        definition->nodes_since && fleet_is_attached(ingest->fleet, &ingest->self->id);
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        const bool is_kept = kept >> i & 1;
+        const bool may_be_selected = is_kept || has_missed_edits;
+        if (job->spec.is_per_node && may_be_selected && !job->ranking.records_skips)
+            pass_over(ingest, job, &job->triggers[i], definition->nodes_since);
+        if (!is_kept && job->spec.is_per_node)
+            skip_voided(ingest, job, &job->triggers[i]);
+        else if (!is_kept)
+            hold_past(ingest, job, &job->triggers[i]);
+    }
 }
 
 static void apply_definition(struct ingest *ingest, struct job *job, struct table_job *row)
@@ -387,6 +421,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     bool is_new_incarnation = job->incarnation != row->incarnation;
     bool is_new_schedule = !has_schedule(ingest, job, row);
     bool is_new = is_new_schedule || !hash_equal(&job->spec.definition_id, &row->active->id.hash);
+    const uint32_t kept = find_kept(ingest, job, row);
     bool was_anywhere = job->spec.runs_anywhere;
     if (is_new_incarnation) {
         coalesce_write_job(ingest->runs, job->name);
@@ -429,13 +464,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, spec).runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
                                    !definition->need_count && !definition->secret_count;
     if (is_new_schedule)
-        begin_schedule(ingest, job, definition);
-    // An attached worker has not seen the versions that excluded it.
-    const bool may_be_selected =
-        !is_new_schedule || (definition->nodes_since && fleet_is_attached(ingest->fleet, &ingest->self->id));
-    if (is_new && may_be_selected && job->spec.is_per_node && ingest->self->is_ready &&
-        !job->ranking.records_skips && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
-        pass_over(ingest, job, definition->nodes_since); // the edit has selected this node
+        begin_schedule(ingest, job, definition, kept);
     // A job that was not allowed to run is compiled again, because the reason may no longer apply
     if (is_new || job->spec.is_denied || job->spec.is_quarantined || !table_job_is_runnable(row))
         compile_all(ingest, job);
@@ -444,11 +473,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         keeper_add(&ingest->ledger->contents, bytes_of_text(job->name));
     if (is_new && job->spec.is_service)
         run_events_on_service(ingest->schedule, job);
-    if (is_new_schedule)
-        hold_past(ingest, job);
-    if (is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&
-        jobs_runs_on(ingest->jobs, job, &ingest->self->id))
-        skip_voided(ingest, job);
+    if (is_new)
+        settle_past(ingest, job, definition, kept);
     if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
         anti_entropy_recheck(ingest->ledger);
 }
@@ -460,25 +486,30 @@ static void apply_deletion(struct ingest *ingest, struct job *job)
     open_forget(ingest->jobs, job);
     update_dependencies(ingest, job, NULL);
     coalesce_write_job(ingest->runs, job->name);
-    jobs_reset_triggers(job, 0);
+    jobs_reset_triggers(job, NULL, 0);
     schedule_abandon(ingest->schedule, job, REASON_CONST(JOB_DELETED));
     owner_state_end(job);
     schedule_job(ingest->schedule, job);
 }
 
-// Returns when the job's schedule ended according to `row`: INT64_MAX if it continues, INT64_MIN if unknown.
-static int64_t schedule_end_ms(const struct ingest *ingest, const struct job *job, struct table_job *row)
+// Gives an outcome to what the triggers that `row` no longer has leave behind.
+static void end_schedule(struct ingest *ingest, struct job *job, struct table_job *row)
 {
-    if (row->active && row->incarnation == job->incarnation) {
-        const struct definition *definition = table_definition(&ingest->self->table, row);
-        return has_schedule(ingest, job, row)
-                   ? INT64_MAX
-                   : MIN_OF(stamp_wall_ms(definition->since), ingest->self->wall_ms);
-    }
-    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
-        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == job->incarnation + 1)
-            return MIN_OF(stamp_wall_ms(record->stamp), ingest->self->wall_ms);
-    return INT64_MIN;
+    const bool is_deleted = !row->active || row->incarnation != job->incarnation;
+    const struct definition *next = is_deleted ? NULL : table_definition(&ingest->self->table, row);
+    const uint32_t removed = next ? ~find_kept(ingest, job, row) : UINT32_MAX;
+    const int64_t end_ms = next ? stamp_wall_ms(next->since) : table_job_deleted_ms(row, job->incarnation);
+    backlog_end_triggers(ingest->schedule, job, removed, is_deleted,
+                         next && job->spec.is_per_node == (next->spread == DEFINITION_SPREAD_ALL));
+    suspension_end(ingest->schedule, job, end_ms == INT64_MAX ? INT64_MIN : end_ms, removed);
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (removed >> i & 1)
+            removed_triggers_note(ingest->jobs, job, &job->triggers[i]);
+    inquiry_open_claims(ingest->self, job->name);
+    for (const struct table_run_request *request = NULL;
+         backlog_is_responsible(job) &&
+         (request = table_next_request_of(&ingest->self->table, job->name, RUN_REQUEST_RUN, request));)
+        unclaimed_request_inquire_deleted(ingest->schedule, request);
 }
 
 void jobs_update(struct ingest *ingest, struct table_job *row)
@@ -492,7 +523,8 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         subscriptions_job(&ingest->answers->watch, name);
     if (retention_forget_expired(ingest->ledger, name))
         anti_entropy_recheck(ingest->ledger); // for the records that close its open runs
-    retired_update(ingest, row, jobs_find(ingest->jobs, name));
+    if (row->incarnation > 1)                 // an earlier incarnation may have left claims
+        inquiry_open_claims(ingest->self, name);
     struct job *job = row->active ? jobs_get(ingest->jobs, name) : jobs_find(ingest->jobs, name);
     if (!job)
         return;
@@ -500,15 +532,8 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     webhooks_on_job(&ingest->sources->webhooks, job);
     inbox_upkeep_on_job(&ingest->sources->deliveries, job);
     keeper_review(&ingest->ledger->contents, name);
-    int64_t end_ms = schedule_end_ms(ingest, job, row);
-    if (end_ms != INT64_MAX) {
-        const bool is_deleted = !row->active || row->incarnation != job->incarnation;
-        const bool keeps_owner =
-            !is_deleted && job->spec.is_per_node ==
-                               (table_definition(&ingest->self->table, row)->spread == DEFINITION_SPREAD_ALL);
-        backlog_end_schedule(ingest->schedule, job, is_deleted, keeps_owner);
-        suspension_end(ingest->schedule, job, end_ms);
-    }
+    if (job->row && !(row->active && has_schedule(ingest, job, row)))
+        end_schedule(ingest, job, row);
     const bool is_void = job->row && row->incarnation < job->incarnation;
     if (!row->active || is_void)
         apply_deletion(ingest, job);
@@ -532,14 +557,17 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
 
 static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
 {
-    int64_t since_ms = stamp_wall_ms(since);
+    const uint64_t earliest = MIN_OF(since, job->spec.since); // older triggers are not affected
+    OWN(job, spec).since = since;
     bool is_early = since != job->spec.signed_since;
     for (size_t i = 0; i < job->trigger_count; i++) {
         const struct cursor *cursor = &job->triggers[i].cursor;
-        cursor_reset(&job->triggers[i],
-                     is_early && cursor->loaded_ms ? cursor->loaded_ms : MAX_OF(cursor->loaded_ms, since_ms));
+        if (job->triggers[i].signed_since >= earliest)
+            cursor_reset(&job->triggers[i],
+                         is_early && cursor->loaded_ms
+                             ? cursor->loaded_ms
+                             : MAX_OF(cursor->loaded_ms, stamp_wall_ms(jobs_since(job, i))));
     }
-    OWN(job, spec).since = since;
     compile_all(ingest, job);
     check_runnable(ingest, job);
     suspension_update(ingest->schedule, job);

@@ -2,7 +2,7 @@
 //
 // This module turns a definition into a schedulable job. It compiles the triggers and records any problem
 // that prevents the job from running. If the schedule has changed, the old schedule's remaining due times are
-// passed to the modules that record an outcome for them (retired_schedules.h, scheduler/suspension_skips.h).
+// passed to the modules that record an outcome for them (removed_triggers.h, scheduler/suspension_skips.h).
 #ifndef NODE_CORE_INGEST_JOB_COMPILE_H
 #define NODE_CORE_INGEST_JOB_COMPILE_H
 

@@ -20,7 +20,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/reconcile/offline_tasks.h"
-#include "node/core/reconcile/retired_schedules.h"
+#include "node/core/reconcile/removed_triggers.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
@@ -43,8 +43,8 @@
 static bool is_tracked(const struct ingest *ingest, const struct job *job,
                        const struct ledger_occurrence *subject, const struct node_id *signer)
 {
-    bool is_current =
-        subject->schedule_version == job->spec.schedule_version || subject->trigger == OCCURRENCE_RUN_REQUEST;
+    bool is_current = jobs_find_trigger(job, subject->schedule_version, subject->trigger) ||
+                      subject->trigger == OCCURRENCE_RUN_REQUEST;
     bool is_per_node =
         node_id_equal(&subject->target, &ingest->self->id) && node_id_equal(signer, &ingest->self->id);
     bool is_shared = run_target_of(&subject->target) == RUN_ANY_NODE || jobs_is_task(job, &subject->target);
@@ -110,9 +110,11 @@ static int64_t clamp_to_now(const struct ingest *ingest, int64_t due_ms)
 static bool is_due(const struct job *job, const struct ledger_claim *claim)
 {
     const struct ledger_occurrence *subject = &claim->occurrence;
-    if (run_kind_of(subject) != RUN_CALENDAR || subject->schedule_version != job->spec.schedule_version ||
-        subject->trigger >= job->trigger_count || !job->triggers[subject->trigger].compiled)
-        return claim->count == 1 || subject->schedule_version != job->spec.schedule_version;
+    if (run_kind_of(subject) != RUN_CALENDAR ||
+        !jobs_find_trigger(job, subject->schedule_version, subject->trigger) ||
+        !job->triggers[subject->trigger].compiled)
+        return claim->count == 1 || (subject->schedule_version != job->spec.schedule_version &&
+                                     !jobs_find_trigger(job, subject->schedule_version, subject->trigger));
     const struct trigger_state *state = &job->triggers[subject->trigger];
     int64_t shift_ms = local_due_claim_shift_ms(job, claim);
     if (shift_ms) // the signer has other rules for the time zone
@@ -284,8 +286,7 @@ static bool is_long_after(const struct event_row *row)
 
 static struct trigger_state *trigger_of(struct job *job, const struct ledger_occurrence *subject)
 {
-    bool is_current =
-        subject->trigger < job->trigger_count && subject->schedule_version == job->spec.schedule_version;
+    bool is_current = jobs_find_trigger(job, subject->schedule_version, subject->trigger);
     return is_current && run_kind_of(subject) == RUN_CALENDAR && !jobs_is_task(job, &subject->target)
                ? &job->triggers[subject->trigger]
                : NULL;
@@ -443,12 +444,7 @@ static bool is_from_owner(const struct ingest *ingest, const struct job *job, co
 static void apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;
-    struct ledger_occurrence subject = {.incarnation = cursor->incarnation,
-                                        .schedule_version = cursor->schedule_version,
-                                        .trigger = cursor->trigger,
-                                        .target = cursor->target,
-                                        .due_ms = cursor->decided_ms};
-    memcpy(subject.job, cursor->job, sizeof subject.job);
+    const struct ledger_occurrence subject = row_cursor_subject(cursor);
     struct job *job = job_of(ingest, &subject, &row->signer);
     bool is_own = is_self(ingest, &row->signer) && !ingest->self->is_ready;
     if (!job || (!is_own && !is_from_owner(ingest, job, row)))
@@ -527,7 +523,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
             note_unstarted(ingest, row);
         return;
     }
-    retired_apply_cursor(ingest, row);
+    if (!ingest->self->is_ready)
+        removed_triggers_load(ingest->jobs, row);
     const struct ledger_occurrence *subject = row_occurrence(row);
     const bool is_outcome = row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP;
     // The run of an expelled node triggers too, so that the runner's denial is recorded. Its tasks and

@@ -15,7 +15,7 @@ static void free_part(const void *part)
 
 static void job_free(struct job *job)
 {
-    jobs_reset_triggers(job, 0);
+    jobs_reset_triggers(job, NULL, 0);
     free_part(job->suspension);
     breaker_free(job->breaker);
     attempts_deinit(&job->attempts);

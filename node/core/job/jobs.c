@@ -43,7 +43,7 @@ const struct job_health *jobs_health(const struct job *job)
 bool jobs_compile_join(const struct definition *definition, struct trigger_state *state,
                        const struct zone *zone, struct trigger_error *error)
 {
-    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, state->trigger);
     if (trigger->kind != DEFINITION_AFTER || !trigger->all)
         return true;
     OWN(state, join) = base_alloc(1, sizeof *state->join);
@@ -55,16 +55,19 @@ void jobs_compile_trigger(struct job *job, const struct definition *definition, 
 {
     struct trigger_error error;
     struct definition effective = *definition;
-    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, state->trigger);
+    const unsigned position = (unsigned)trigger_position(definition, state->trigger);
+    if (position == definition->trigger_count)
+        return;
     effective.since = job->spec.since;
     if (!table_job_is_runnable(job->row)) // its due times are only counted, for the `denied` records
         effective.blackout_count = 0;
     OWN(state, end_period_ms) = trigger->from_end ? (int64_t)trigger->period_ms : 0;
-    int outcome = due_open(&effective, state->trigger, zone, &OWN(state, compiled), &error);
+    int outcome = due_open(&effective, position, zone, &OWN(state, compiled), &error);
     if (outcome == DUE_NO_CALENDAR)
         outcome = blackout_open(&effective, zone, &OWN(state, blackout), &error);
     if (outcome == DUE_REFUSED || !jobs_compile_join(definition, state, zone, &error))
-        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
+        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, position + 1u, error.text).packed);
 }
 
 void jobs_clear_trigger(struct trigger_state *state)
@@ -79,19 +82,50 @@ void jobs_clear_trigger(struct trigger_state *state)
     OWN(state, blackout) = NULL;
 }
 
-void jobs_reset_triggers(struct job *job, size_t count)
+void jobs_reset_triggers(struct job *job, const struct definition *definition, uint32_t kept)
 {
+    const size_t count = definition ? trigger_number_end(definition) : 0;
+    struct trigger_state *states = count ? base_alloc(count, sizeof *states) : NULL;
     for (size_t i = 0; i < job->trigger_count; i++) {
+        if (i < count && kept >> i & 1) {
+            memcpy(&states[i], &job->triggers[i], sizeof *states);
+            continue;
+        }
         jobs_clear_trigger(&job->triggers[i]);
         free(job->triggers[i].warning);
         free(job->triggers[i].drops);
         free(job->triggers[i].stream);
     }
     free(job->triggers);
-    OWN(job, triggers) = count ? base_alloc(count, sizeof *job->triggers) : NULL;
+    OWN(job, triggers) = states;
     OWN(job, trigger_count) = (uint32_t)count;
-    for (size_t i = 0; i < count; i++)
-        OWN(&job->triggers[i], trigger) = (uint16_t)i;
+    for (size_t i = 0; i < count; i++) {
+        const struct trigger_id id = trigger_id_of(definition, i);
+        OWN(&states[i], trigger) = id.number;
+        OWN(&states[i], schedule_version) = id.schedule_version;
+        OWN(&states[i], signed_since) = id.since;
+    }
+}
+
+struct trigger_state *jobs_find_trigger(const struct job *job, uint64_t schedule_version, uint16_t trigger)
+{
+    struct trigger_state *state = trigger < job->trigger_count ? &job->triggers[trigger] : NULL;
+    return state && state->schedule_version == schedule_version ? state : NULL;
+}
+
+uint64_t jobs_since(const struct job *job, size_t trigger)
+{
+    return trigger < job->trigger_count ? MIN_OF(job->triggers[trigger].signed_since, job->spec.since)
+                                        : job->spec.since;
+}
+
+struct attempts_key jobs_key(const struct jobs *jobs, const struct job *job, uint16_t trigger)
+{
+    return (struct attempts_key){.schedule_version = trigger < job->trigger_count
+                                                         ? job->triggers[trigger].schedule_version
+                                                         : job->spec.schedule_version,
+                                 .trigger = trigger,
+                                 .target = jobs_target(jobs, job)};
 }
 
 static int compare(const void *element, const void *name)
@@ -525,7 +559,7 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
                                  int64_t decided_ms)
 {
     struct ledger_cursor cursor = {.incarnation = job->incarnation,
-                                   .schedule_version = job->spec.schedule_version,
+                                   .schedule_version = jobs_key(jobs, job, trigger).schedule_version,
                                    .trigger = trigger,
                                    .target = jobs_target(jobs, job),
                                    .decided_ms = decided_ms,

@@ -47,7 +47,9 @@ struct trigger_join {
 
 // Run-time state of one trigger of a job.
 struct trigger_state {
-    WRITTEN_BY(jobs, uint16_t, trigger); // index in the definition
+    WRITTEN_BY(jobs, uint16_t, trigger);          // its number (proto/record/trigger_id.h)
+    WRITTEN_BY(jobs, uint64_t, schedule_version); // 0 if no trigger has this number
+    WRITTEN_BY(jobs, uint64_t, signed_since);     // see jobs_since()
     // Interval between due times if one claim covers several of them, or 0 if each is claimed on its own
     WRITTEN_BY(job_compile, uint32_t, block_step_ms);
     // Delay from a run's end to the next due time (fixed_delay.h), or 0 if unused
@@ -137,7 +139,7 @@ struct job_spec {
     struct node_id signer;
     uint64_t schedule_version;
     uint64_t schedule_tag; // see struct table_record
-    // Timestamp at which the schedule starts; earlier due times never run (see jobs_on_time_jump())
+    // Stamp of the last change of the schedule, which kept triggers predate (see jobs_on_time_jump())
     uint64_t since;
     // The schedule's start as written in the definition. Differs from `since` if the signer's clock was far
     // ahead.
@@ -243,8 +245,7 @@ struct job {
     WRITTEN_BY(job_compile, uint64_t, incarnation);
     // Borrowed from the job table; NULL while the job is deleted
     WRITTEN_BY(job_compile, struct table_job *, row);
-    // Borrowed. Set only in a temporary job that represents a retired schedule
-    // (reconcile/retired_schedules.h).
+    // Borrowed. Set only in a temporary job that represents a replaced or deleted definition.
     const struct definition *const former;
     WRITTEN_BY(jobs, int64_t, quiet_until_ms); // see jobs_is_quiet()
     WRITTEN_BY(jobs, uint32_t, index);         // position in jobs.by_index and id in the timer heap
@@ -273,7 +274,7 @@ struct job {
     WRITTEN_BY(self_pause, struct breaker *, breaker);
 
     WRITTEN_BY(job_compile, struct job_spec, spec);
-    WRITTEN_BY(jobs, struct trigger_state *, triggers); // owned, in the order of the definition
+    WRITTEN_BY(jobs, struct trigger_state *, triggers); // owned; indexed by number
     WRITTEN_BY(jobs, uint32_t, trigger_count);
     WRITTEN_BY(expiry_witness, enum witness_state, witness);
     struct timeout fill_in_timer; // see triggers/interval_fill_in.h
@@ -549,7 +550,14 @@ bool jobs_compile_join(const struct definition *definition, struct trigger_state
                        const struct zone *zone, struct trigger_error *error);
 // Frees what jobs_compile_trigger() has made. The cursor is kept.
 void jobs_clear_trigger(struct trigger_state *state);
-// Replaces the job's trigger states with `count` empty ones.
-void jobs_reset_triggers(struct job *job, size_t count);
+// Makes the job's trigger states those of `definition`, which may be NULL. The states whose numbers are in
+// the bit set `kept` stay as they are, and the others are empty.
+void jobs_reset_triggers(struct job *job, const struct definition *definition, uint32_t kept);
+// Returns the trigger with this identity, or NULL if the job does not have it, or no longer.
+struct trigger_state *jobs_find_trigger(const struct job *job, uint64_t schedule_version, uint16_t trigger);
+// Returns the stamp after which due times and causes fire the trigger with this number.
+uint64_t jobs_since(const struct job *job, size_t trigger);
+// Returns the key that this node's runs of the trigger have, without a due time or cause.
+struct attempts_key jobs_key(const struct jobs *jobs, const struct job *job, uint16_t trigger);
 
 #endif

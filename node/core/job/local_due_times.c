@@ -6,7 +6,7 @@
 static bool is_scheduled(const struct job *job, const struct attempts_key *key)
 {
     return job->spec.zone_tag && key->trigger < job->trigger_count && run_kind_of_key(key) == RUN_CALENDAR &&
-           key->schedule_version == job->spec.schedule_version;
+           jobs_find_trigger(job, key->schedule_version, key->trigger);
 }
 
 // Returns the calendar trigger that the occurrence is a due time of, or NULL.

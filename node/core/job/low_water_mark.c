@@ -17,7 +17,7 @@ static void raise_mark(const struct jobs *jobs, struct job *job, int64_t mark_ms
     const struct definition *definition = jobs_definition(jobs, job);
     OWN(job, low_water_ms) = MAX_OF(job->low_water_ms, mark_ms);
     for (size_t i = 0; i < job->trigger_count; i++)
-        if (due_has_calendar(&definition->triggers[i]) || definition->triggers[i].from_end)
+        if (due_has_calendar(trigger_by_number(definition, i)) || trigger_by_number(definition, i)->from_end)
             cursor_merge(&job->triggers[i], mark_ms);
 }
 

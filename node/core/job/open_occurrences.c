@@ -79,11 +79,11 @@ void open_replace(struct job *job, struct open_item *item, const struct open_ite
     open->next -= open->next > at;
 }
 
-// The due times of an earlier schedule are left to reconcile/retired_schedules.h.
+// The due times of a removed trigger are left to reconcile/removed_triggers.h.
 static bool is_obsolete(const struct job *job, const struct open_item *item)
 {
     return item->trigger != OCCURRENCE_RUN_REQUEST &&
-           (item->schedule_version != job->spec.schedule_version || item->trigger >= job->trigger_count);
+           (!jobs_find_trigger(job, item->schedule_version, item->trigger));
 }
 
 static bool has_run(const struct jobs *jobs, const struct job *job, const struct open_item *item)
@@ -179,7 +179,7 @@ static void add_item(struct job *job, const struct open_item *item)
 
 int64_t open_add_range(struct job *job, const struct trigger_state *state, int64_t after_ms, int64_t until_ms)
 {
-    struct open_item item = {.schedule_version = job->spec.schedule_version, .trigger = state->trigger};
+    struct open_item item = {.schedule_version = state->schedule_version, .trigger = state->trigger};
     if (!state->compiled || !due_next(state->compiled, after_ms, &item.first_ms) || item.first_ms > until_ms)
         return 0;
     (void)due_count_between(state->compiled, after_ms, until_ms, UINT32_MAX, &item.last_ms);
@@ -195,7 +195,7 @@ void open_hold_until(struct jobs *jobs, struct job *job, struct trigger_state *s
     if (!last_ms)
         return;
     // A blocked job is extended due time by due time, so join the new range to the one that it follows
-    struct open_item probe = {.schedule_version = job->spec.schedule_version, .trigger = state->trigger};
+    struct open_item probe = {.schedule_version = state->schedule_version, .trigger = state->trigger};
     probe.last_ms = last_ms;
     struct open_item *added = open_find(job, &probe);
     probe.last_ms = after_ms;
@@ -303,8 +303,7 @@ size_t open_list_newest(const struct job *job, struct message_range *ranges, siz
 bool open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (ranges[i].schedule_version == job->spec.schedule_version &&
-            ranges[i].trigger < job->trigger_count)
+        if (jobs_find_trigger(job, ranges[i].schedule_version, ranges[i].trigger))
             (void)open_add_range(job, &job->triggers[ranges[i].trigger], ranges[i].due.first_ms - 1,
                                  MIN_OF(ranges[i].due.last_ms, jobs->self->wall_ms));
     const bool is_changed = job->open && job->open->is_unwritten;
@@ -319,7 +318,7 @@ int64_t open_decided_ms(const struct job *job, const struct trigger_state *state
     for (size_t i = 0; job->open && i < job->open->count; i++) {
         const struct open_item *item = &job->open->items[i];
         if (open_is_range(item) && item->trigger == state->trigger &&
-            item->schedule_version == job->spec.schedule_version)
+            jobs_find_trigger(job, item->schedule_version, item->trigger))
             decided_ms = MIN_OF(decided_ms, item->first_ms - 1);
     }
     return decided_ms;

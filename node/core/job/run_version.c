@@ -64,10 +64,9 @@ static const struct attempt *find_precedent(const struct job *job, const struct 
 // times.
 static struct hash hash_shape(const struct definition *definition, uint16_t trigger)
 {
-    const bool has_cause =
-        trigger < definition->trigger_count && !due_has_calendar(&definition->triggers[trigger]);
+    const bool has_cause = !due_has_calendar(trigger_by_number(definition, trigger));
     return definition_schedule(
-        &(struct definition){.triggers = has_cause ? &definition->triggers[trigger] : NULL,
+        &(struct definition){.triggers = has_cause ? trigger_by_number(definition, trigger) : NULL,
                              .trigger_count = has_cause,
                              .spread = definition->spread,
                              .fanout = definition->fanout});
@@ -98,7 +97,7 @@ static bool is_shared_with(const struct job *job, const struct attempts_key *key
     CLEANUP(arena_deinit) struct arena arena = {0};
     const struct trigger_state *state = &job->triggers[key->trigger];
     const struct attempts_row *due = attempts_find(&job->attempts, key);
-    const int64_t since_ms = stamp_wall_ms(job->spec.since);
+    const int64_t since_ms = stamp_wall_ms(jobs_since(job, key->trigger));
     struct definition current, other;
     if (run_kind_of_key(key) == RUN_CALENDAR) {
         const bool is_due = state->compiled
@@ -107,13 +106,15 @@ static bool is_shared_with(const struct job *job, const struct attempts_key *key
         int64_t end_ms;
         if (!is_due || (state->compiled && due_is_blacked_out(state->compiled, key->due_ms, &end_ms)))
             return false;
-    } else if (rival && !(due && due->root.time_ms > since_ms)) {
-        return false;
     }
     if (!rival || !job->row->active)
         return true;
     table_record_definition(job->row->active, &arena, &current);
     table_record_definition(rival, &arena, &other);
+    if (trigger_id_of(&other, key->trigger).since == state->signed_since) // the edit has kept the trigger
+        return true;
+    if (run_kind_of_key(key) != RUN_CALENDAR && !(due && due->root.time_ms > since_ms))
+        return false;
     const struct hash shape = hash_shape(&current, key->trigger),
                       other_shape = hash_shape(&other, key->trigger);
     return hash_equal(&shape, &other_shape);
@@ -123,7 +124,7 @@ bool run_version_is_of_schedule(const struct job *job, const struct attempts_key
 {
     if (key->trigger == OCCURRENCE_RUN_REQUEST)
         return true;
-    if (key->schedule_version != job->spec.schedule_version || key->trigger >= job->trigger_count)
+    if (!jobs_find_trigger(job, key->schedule_version, key->trigger))
         return false;
     const struct attempt *precedent = find_precedent(job, key);
     return !precedent || !run_version_may_be_rival(job, &precedent->definition) ||
@@ -167,9 +168,10 @@ static struct definition_due find_due(const struct subject *of, const struct def
         const struct table_record *request = table_find_record(&self->table, &(struct record_id){key->cause});
         return request ? (struct definition_due){stamp_wall_ms(request->stamp), true} : never;
     }
-    if (key->trigger >= definition->trigger_count || definition_is_ensured(definition))
+    if (trigger_by_number(definition, key->trigger)->kind == DEFINITION_NONE ||
+        definition_is_ensured(definition))
         return never;
-    const struct definition_trigger *trigger = &definition->triggers[key->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, key->trigger);
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);
     switch (trigger->kind) {
     case DEFINITION_EVENT:
@@ -263,8 +265,7 @@ static bool load_replaced(struct run_version *version, const struct subject *of,
         replaced->spread == of->current->spread &&
         (replaced->fanout.kind == SPREAD_ROLLING) == (of->current->fanout.kind == SPREAD_ROLLING);
     return is_same_kind &&
-           (of->key->trigger == OCCURRENCE_RUN_REQUEST ||
-            of->key->schedule_version == replaced->schedule_version) &&
+           of->key->schedule_version == trigger_id_of(replaced, of->key->trigger).schedule_version &&
            !permission_has_expired(&self->authority, &signer, self->wall_ms) && allows_self(of, replaced) &&
            allows_attempt(of, replaced) && !is_freed_by_edit(of, replaced, id) &&
            definition_lets_finish(of->current, id, find_due(of, replaced), self->wall_ms);
@@ -372,7 +373,8 @@ struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
         if (triggered_ms < replaced->until_ms && replaced->until_ms <= jobs->self->wall_ms &&
             jobs_resumed_ms(job) < replaced->until_ms && load_replaced(&version, &of, &replaced->id) &&
             (run_kind_of_key(key) == RUN_EVENT ||
-             version.replaced.schedule_version == job->spec.schedule_version) &&
+             version.replaced.schedule_version == job->spec.schedule_version ||
+             jobs_find_trigger(job, key->schedule_version, key->trigger)) &&
             !is_enabled_by_edit(&of, &version.replaced))
             return replaced->id;
     }
@@ -402,11 +404,13 @@ const struct definition_trigger *run_version_init_trigger(struct run_version *ve
     for (size_t i = 0; current && !version->definition && i < current->replaced_count; i++) {
         version->id = current->replaced[i].id;
         if (decode(version, jobs, job, &version->id) &&
-            version->replaced.schedule_version == key->schedule_version)
+            trigger_id_of(&version->replaced, key->trigger).schedule_version == key->schedule_version)
             version->definition = &version->replaced;
     }
     const struct definition *found = version->definition;
-    return found && key->trigger < found->trigger_count ? &found->triggers[key->trigger] : NULL;
+    return found && trigger_by_number(found, key->trigger)->kind != DEFINITION_NONE
+               ? trigger_by_number(found, key->trigger)
+               : NULL;
 }
 
 enum definition_trigger_kind run_version_trigger_kind(const struct jobs *jobs, const struct job *job,

@@ -24,13 +24,13 @@ static bool is_too_old(const struct jobs *jobs, const struct job *job, const str
             table_find_record(&jobs->self->table, &(struct record_id){of->cause});
         return !request || request->until_ms < wall_ms;
     }
-    if (of->schedule_version != job->spec.schedule_version || of->trigger >= job->trigger_count ||
-        of->trigger >= jobs_definition(jobs, job)->trigger_count)
+    if (!jobs_find_trigger(job, of->schedule_version, of->trigger) ||
+        trigger_by_number(jobs_definition(jobs, job), of->trigger)->kind == DEFINITION_NONE)
         return of->schedule_version < job->spec.schedule_version;
     if (!of->due_ms) // the time of the cause is unknown, and only a summary waits for its window to close
         return row_is_summary(row);
     const struct definition *definition = jobs_definition(jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[of->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, of->trigger);
     const struct due *compiled = job->triggers[of->trigger].compiled;
     const int64_t window_ms =
         trigger->kind == DEFINITION_AT && trigger->expires_ms
@@ -157,6 +157,12 @@ static bool names_own_run(const struct event_row *row)
     return run_id_equal(&id, &run.id);
 }
 
+static bool is_current(const struct job *job, uint64_t schedule_version, uint16_t trigger)
+{
+    return schedule_version == job->spec.schedule_version ||
+           jobs_find_trigger(job, schedule_version, trigger);
+}
+
 static enum signer_verdict check_worker_row(const struct jobs *jobs, const struct event_row *row)
 {
     if (!names_own_run(row))
@@ -168,9 +174,9 @@ static enum signer_verdict check_worker_row(const struct jobs *jobs, const struc
     const struct node_id *target = of ? &of->target : &cursor->target;
     const struct job *job = jobs_find(jobs, row_job(row));
     const uint64_t incarnation = of ? of->incarnation : cursor->incarnation;
-    const bool is_per_node =
-        job && job->row && job->spec.is_per_node && incarnation == job->incarnation &&
-        (of ? of->schedule_version : cursor->schedule_version) == job->spec.schedule_version;
+    const bool is_per_node = job && job->row && job->spec.is_per_node && incarnation == job->incarnation &&
+                             (of ? is_current(job, of->schedule_version, of->trigger)
+                                 : is_current(job, cursor->schedule_version, cursor->trigger));
     const bool is_bound = is_per_node || run_target_of(target) == RUN_ONE_NODE;
     if (is_bound && !node_id_equal(target, &row->signer))
         return SIGNER_REFUSED;

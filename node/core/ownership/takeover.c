@@ -597,7 +597,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
         return;
     for (size_t i = 0; i < reply->cursor_count; i++) {
         const struct message_cursor *cursor = &reply->cursors[i];
-        if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
+        if (jobs_find_trigger(job, cursor->schedule_version, cursor->trigger) &&
             cursor->decided_ms <= takeovers->self->wall_ms + CLOCK_HORIZON_MS) {
             cursor_merge(&job->triggers[cursor->trigger],
                          MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));

@@ -123,7 +123,8 @@ static int64_t decided_ms(const struct takeovers *takeovers, const struct job *j
     int64_t decided_ms = state->cursor.decided_ms;
     for (size_t i = job->attempts.count; takeovers->self->storage == EVENT_STORAGE_FAILED && i-- > 0;) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (due->key.trigger != state->trigger || due->key.schedule_version != job->spec.schedule_version)
+        if (due->key.trigger != state->trigger ||
+            !jobs_find_trigger(job, due->key.schedule_version, due->key.trigger))
             continue;
         if (run_status_so_far(due) != LEDGER_OPEN || takeover_is_running_here(takeovers, due))
             break;
@@ -137,7 +138,7 @@ static void add_cursors(const struct takeovers *takeovers, struct reply *reply,
 {
     entry->cursors = &reply->cursors[reply->cursor_count];
     for (size_t i = 0; i < job->trigger_count && entry->cursor_count < LIMIT_TRIGGER_COUNT_MAX; i++) {
-        const struct message_cursor cursor = {.schedule_version = job->spec.schedule_version,
+        const struct message_cursor cursor = {.schedule_version = job->triggers[i].schedule_version,
                                               .trigger = job->triggers[i].trigger,
                                               .decided_ms = decided_ms(takeovers, job, &job->triggers[i]),
                                               .claimed_ms = job->triggers[i].cursor.claimed_ms,

@@ -42,7 +42,7 @@ static bool next_condensed(const struct takeovers *takeovers, const struct job *
     const struct finished_causes *finished = job->attempts.finished;
     while (finished && *at < finished->count) {
         const struct finished_run *run = &finished->items[(*at)++];
-        *ret_row = finished_row(run, job->spec.schedule_version);
+        *ret_row = finished_row(run, jobs_key(takeovers->jobs, job, run->trigger).schedule_version);
         bytes_store(run->prefix, ret_row->key.cause.b, TAG_SIZE);
         const struct event_set_item *event =
             tree_find_after(&takeovers->self->events.by_id, &ret_row->key.cause);

@@ -185,8 +185,6 @@ struct answer {
     // The id that the request refers to: of a run request for WAIT, of an occurrence for WHY, or of the last
     // record sent for BACKUP.
     struct hash cause;
-    struct ledger_root split_root; // of the run whose further tasks have been asked for, or zero
-    char split_job[NAME_JOB_SIZE];
     int64_t at_ms;
     uint32_t limit;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;

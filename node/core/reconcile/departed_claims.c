@@ -1,4 +1,4 @@
-// departed_claims.c - closes the claims of departed nodes that no owner is responsible for.
+// departed_claims.c - closes the claims that no owner is responsible for.
 //
 // A node has departed if it was expelled or replaced, or has been offline for EVIDENCE_WAIT_MS. The owner of
 // a job closes such a node's claims (scheduler/failover_recovery.h). But a job that runs on every node has no
@@ -6,25 +6,27 @@
 //
 // After a node departs, and after startup if one has, each node therefore examines those jobs.
 // It reads the open claims from its own disk, asks the online nodes about each, and records `lost` if none
-// knows an outcome. A result that arrives later outranks that.
+// knows an outcome. A result that arrives later outranks that. A deletion or the removal of a trigger
+// has the same effect, without the wait for a departure.
 #include "crdt/directory_node.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "crdt/table_job_merge.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/run/local_runs.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
 enum {
     SEARCH_COUNT_MAX = 1000 * 1000, // above any job's history
-    // Time for the departed node's last records to arrive. Each node adds up to the same again, so that the
-    // replicas seldom close a claim twice.
-    DELAY_MS = 10 * 1000,
-    RETRY_MS = 60 * 1000,
+    START_MS = 180 * 1000,          // after this, an online node that does not run its claim has abandoned it
+    RETRY_MS = 15 * 1000,
 };
 
 static bool has_departed(const struct api *api, const struct directory_node *node)
@@ -42,27 +44,19 @@ static bool may_lack_owner(const struct api *api, const char *name)
            job->spec.schedule_version > 1;
 }
 
-// Opens the inquiry for the first such job after `row`, so that they take turns.
-static void open_next_job(struct api *api, const struct table_job *row, uint64_t delay_ms)
-{
-    struct ledger_occurrence subject = {0};
-    while ((row = table_next_job(&api->self->table, row))) {
-        const struct table_job_key key = table_job_get_key(row);
-        name_join_job(key.namespace_name, key.name, subject.job);
-        if (may_lack_owner(api, subject.job)) {
-            inquiry_open(api->self, INQUIRY_JOB_CLAIMS, &subject, delay_ms, 0);
-            return;
-        }
-    }
-}
-
 void departed_claims_survey(struct api *api)
 {
     size_t count = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         count += has_departed(api, node);
-    if (count > api->survey.departed_count)
-        open_next_job(api, NULL, DELAY_MS + api->self->id.b[0] * (uint64_t)DELAY_MS / 256);
+    for (const struct table_job *row = NULL;
+         count > api->survey.departed_count && (row = table_next_job(&api->self->table, row));) {
+        const struct table_job_key key = table_job_get_key(row);
+        char name[NAME_JOB_SIZE];
+        name_join_job(key.namespace_name, key.name, name);
+        if (may_lack_owner(api, name))
+            inquiry_open_claims(api->self, name);
+    }
     api->survey.departed_count = count;
 }
 
@@ -82,22 +76,63 @@ static const struct directory_node *find_departed(const struct api *api, const s
     return has_owner ? NULL : directory_find(&api->self->directory, &due->runs[due->run_count - 1].executor);
 }
 
-static void close_claim(struct api *api, const struct history_item *due, const struct directory_node *node)
+// Returns true for an open claim of a deleted job, or of a removed trigger if the owner does not track it.
+static bool is_left_over(const struct api *api, const struct history_item *due)
 {
-    const struct reason reason = node->is_revoked ? reason_make(REASON_EXECUTOR_EXPELLED)
-                                                  : reason_make(REASON_EXECUTOR_DIED, node->name);
+    const struct job *job = jobs_find_incarnation(api->jobs, due->job, due->incarnation);
+    const struct attempts_key *key = &due->key;
+    if (history_status(due) != LEDGER_OPEN || !due->run_count ||
+        (run_target_of(&key->target) != RUN_ANY_NODE && !node_id_equal(&key->target, &api->self->id)))
+        return false;
+    if (!job || !job->row) {
+        const struct table_job *row = jobs_row(api->jobs, due->job);
+        return row && row->incarnation > due->incarnation;
+    }
+    return key->schedule_version < job->spec.schedule_version && run_kind_of_key(key) == RUN_CALENDAR &&
+           !jobs_find_trigger(job, key->schedule_version, key->trigger) &&
+           !attempts_find(&job->attempts, key);
+}
+
+// Returns the outcome of such a claim, or LEDGER_OPEN if it runs or may still start.
+static enum ledger_status judge_left_over(const struct api *api, const struct answer *answer,
+                                          const struct history_item *due)
+{
+    enum ledger_status status = LEDGER_MISSED;
+    for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
+        const uint64_t generation = node_id_equal(&run->executor, &api->self->id)
+                                        ? api->self->generation
+                                        : fleet_generation(api->fleet, &run->executor);
+        const int64_t claimed_ms = run->claimed_ms > api->self->wall_ms + CLOCK_FAR_MS ? 0 : run->claimed_ms;
+        if (answer_is_live(answer, &run->run) || runs_has(api->runs, &run->run))
+            return LEDGER_OPEN;
+        if (fleet_is_offline(api->fleet, &run->executor) || (run->generation && run->generation < generation))
+            status = LEDGER_LOST;
+        else if (api->self->wall_ms < MAX_OF(due->key.due_ms, claimed_ms) + START_MS)
+            return LEDGER_OPEN;
+    }
+    return status;
+}
+
+static void close_claim(struct api *api, const struct history_item *due, enum ledger_status status)
+{
+    const struct node_id *node = &due->runs[due->run_count - 1].executor;
+    const struct reason reason =
+        fleet_is_expelled(api->fleet, node)
+            ? reason_make(REASON_EXECUTOR_EXPELLED)
+            : reason_make(status == LEDGER_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
+                          fleet_node_name(api->fleet, node));
     const struct ledger_skip skip = {.occurrence = attempts_occurrence(due->job, due->incarnation, &due->key),
                                      .root = due->root,
                                      .last_due_ms = due->key.due_ms,
                                      .count = 1,
-                                     .status = LEDGER_LOST,
+                                     .status = status,
                                      .reason = reason.packed};
     skip_write(api->runs, NULL, skip, (struct skip_options){0});
 }
 
 static enum inquiry_next_step ask_disk(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    open_next_job(api, jobs_row(api->jobs, inquiry->subject.job), 0);
+    (void)api;
     *query = (struct inquiry_query){
         {.kind = EFFECT_QUERY_OPEN, .job = inquiry->subject.job, .limit = SEARCH_COUNT_MAX}, QUERY_LOCAL};
     return INQUIRY_ASK;
@@ -111,17 +146,27 @@ static enum inquiry_next_step ask_fleet(struct api *api, struct inquiry *inquiry
 
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
 {
+    enum inquiry_next_step next = INQUIRY_SETTLED;
+    if (inquiry->subject.due_ms) // a skip record for a range may cover the claim
+        api_clip_history(api, &answer->history, inquiry->subject.due_ms - 1, inquiry->subject.due_ms);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         const struct directory_node *node = find_departed(api, due);
         const struct attempts_key key = attempts_parent_of(&due->key); // one query serves all tasks of a run
         const struct ledger_occurrence run = attempts_occurrence(due->job, due->incarnation, &key);
-        if (node && inquiry->kind == INQUIRY_JOB_CLAIMS)
+        if (!node && !is_left_over(api, due))
+            continue;
+        if (inquiry->kind == INQUIRY_JOB_CLAIMS)
             inquiry_open(api->self, INQUIRY_CLAIM, &run, 0, 0);
-        else if (node && inquiry_find(api->self, INQUIRY_CLAIM, &run) == inquiry)
-            close_claim(api, due, node);
+        if (inquiry_find(api->self, INQUIRY_CLAIM, &run) != inquiry)
+            continue;
+        const enum ledger_status status = node ? LEDGER_LOST : judge_left_over(api, answer, due);
+        if (status == LEDGER_OPEN)
+            next = INQUIRY_WAIT;
+        else
+            close_claim(api, due, status);
     }
-    return INQUIRY_SETTLED;
+    return next;
 }
 
 const struct inquiry_rule JOB_CLAIMS_RULE = {ask_disk, judge, .parallel_count = 1};

@@ -60,8 +60,7 @@ struct node_id *inquiry_find_expected(const struct api *api, const struct ledger
                                       const struct inquiry_cause *cause, size_t *ret_count);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, OWN_TASKS_RULE,
-    SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE, OFFLINE_TASKS_RULE,
-    UPSTREAM_RULE, LATE_TASKS_RULE;
+    REMOVED_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE, OFFLINE_TASKS_RULE, UPSTREAM_RULE, LATE_TASKS_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
 void departed_claims_survey(struct api *api);

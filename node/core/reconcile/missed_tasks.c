@@ -61,8 +61,8 @@ void missed_tasks_survey(struct api *api)
     }
 }
 
-// Returns true if the task was for an event or run request that has expired. An event that an edit of the
-// triggers has overtaken is left to reconcile/retired_causes.c for as long as it is known.
+// Returns true if the task was for an event or run request that has expired. So has an event whose trigger is
+// gone.
 static bool has_expired(const struct api *api, const struct job *job, const struct history_item *task)
 {
     const struct attempts_key *key = &task->key;
@@ -73,7 +73,7 @@ static bool has_expired(const struct api *api, const struct job *job, const stru
         run_version_trigger_kind(api->jobs, job, key) != DEFINITION_EVENT)
         return false;
     const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
-    return !event || (event->expires_ms <= api->self->wall_ms && run_version_is_of_schedule(job, key));
+    return !event || event->expires_ms <= api->self->wall_ms || !run_version_is_of_schedule(job, key);
 }
 
 static void note_missed(struct api *api, const struct job *job, const struct history_item *task)

@@ -2,7 +2,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "node/core/job/chain_edits.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -128,24 +127,6 @@ static enum inquiry_next_step await_turn(const struct api *api, struct inquiry *
     return INQUIRY_SETTLED;
 }
 
-static bool may_be_split(const struct api *api, const struct offline_run *of)
-{
-    struct history_item run = {.incarnation = of->run.incarnation,
-                               .key = attempts_key_of(&of->run, of->run.due_ms),
-                               .root = of->cause.root,
-                               .at_ms = of->cause.at_ms};
-    memcpy(run.job, of->run.job, sizeof run.job);
-    return of->is_dependent && chain_edits_may_split(api->jobs, &run);
-}
-
-// Returns true if a row of the answer belongs to the run, by its cause or by its place in the chain.
-static bool is_of_run(const struct offline_run *of, const struct history_item *row)
-{
-    return !of->is_dependent || hash_equal(&row->key.cause, &of->run.cause) ||
-           (row->root.lineage == of->cause.root.lineage &&
-            hash_equal(&row->root.request, &of->cause.root.request));
-}
-
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct offline_run *of = inquiry->detail;
@@ -161,8 +142,6 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     if (!count)
         return INQUIRY_SETTLED;
     query->filter.cause = of->run.cause;
-    if (may_be_split(api, of))
-        query_add_root(&query->filter, of->cause.root.time_ms, of->cause.at_ms);
     return of->cause.origin == INQUIRY_UNSEEN &&
                    inquiry_awaits_replica(api->jobs, job_of(api, of), of->cause.at_ms)
                ? INQUIRY_WAIT
@@ -178,8 +157,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     if (inquiry->state == INQUIRY_OUTDATED) // the answer may be about an earlier run
         return INQUIRY_WAIT;
     for (size_t i = 0; i < answer->history.count; i++)
-        if (is_of_run(of, &answer->history.items[i]))
-            hash_index_put(&recorded, bytes_load(answer->history.items[i].key.target.b, 8), 1);
+        hash_index_put(&recorded, bytes_load(answer->history.items[i].key.target.b, 8), 1);
     AUTO_FREE struct node_id *nodes = find_nodes(api, of, &count);
     for (size_t i = 0; i < count; i++) {
         task.target = nodes[i];

@@ -25,9 +25,7 @@ static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
     [INQUIRY_JOB_CLAIMS] = &JOB_CLAIMS_RULE,
     [INQUIRY_CLAIM] = &CLAIM_RULE,
     [INQUIRY_OWN_TASKS] = &OWN_TASKS_RULE,
-    [INQUIRY_SCHEDULE] = &SCHEDULE_RULE,
-    [INQUIRY_LOST_TASKS] = &LOST_TASKS_RULE,
-    [INQUIRY_ENDED_JOIN] = &ENDED_JOIN_RULE,
+    [INQUIRY_REMOVED] = &REMOVED_RULE,
     [INQUIRY_SUMMARY] = &SUMMARY_RULE,
     [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
     [INQUIRY_OFFLINE_TASKS] = &OFFLINE_TASKS_RULE,
@@ -218,6 +216,4 @@ void reconciler_survey(struct api *api)
         missed_tasks_survey(api);
         missed_upstream_survey(api);
     }
-    retired_wake(api->ingest, api->self->inquiries.oldest_cause_ms);
-    api->self->inquiries.oldest_cause_ms = INT64_MAX;
 }

@@ -6,10 +6,8 @@
 //
 //   open_settlement.c     the owner changed, and a node that may have started the run is out of reach
 //   departed_claims.c     a node claimed the run and left for good
-//   retired_schedules.c   the schedule was replaced or deleted before its due times had a record
+//   removed_triggers.c    the trigger was removed before its due times had a record
 //   unrecorded_causes.c   a cause can no longer run, and has no record. Such causes are found by:
-//     retired_causes.c      an edit or a deletion overtook it
-//     retired_joins.c       an edit ended the join that waited for it
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
@@ -32,7 +30,7 @@ struct hash;
 struct job;
 
 void reconciler_init(struct api *api);
-// Looks for nodes that have departed or returned, and for causes that have expired or come late. Call once
+// Looks for nodes that have departed or returned, and for causes that have expired. Call once
 // per second.
 void reconciler_survey(struct api *api);
 // Returns false while work that has expired during an outage is being examined, so that its records must

@@ -9,7 +9,6 @@
 
 #include "node/core/content/task_index.h"
 #include "node/core/ingest/ingest.h"
-#include "node/core/job/chain_edits.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
@@ -44,16 +43,14 @@ static bool is_summary_of(const struct answer_summary *summary, const struct his
     return attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms);
 }
 
-// Returns the run's summary with the highest status, or NULL. Before all its tasks were known, the run may
-// have had the id of any one of them (history_node_runs.h).
+// Returns the run's summary with the highest status, or NULL.
 static const struct answer_summary *find_summary(const struct answer *answer, const struct history_item *run)
 {
     const struct answer_summary *best = NULL;
     for (size_t i = 0; i < answer->summary_count; i++) {
         const struct answer_summary *summary = &answer->summaries[i];
-        for (const struct history_item *row = run; row <= run + run->task_count; row++)
-            if ((row == run || row->run_schedule_version) && is_summary_of(summary, row))
-                best = best && best->status >= summary->status ? best : summary;
+        if (is_summary_of(summary, run))
+            best = best && best->status >= summary->status ? best : summary;
     }
     return best;
 }
@@ -141,28 +138,6 @@ static const struct history_item *find_run(const struct api *api, struct answer 
         if (answer->history.items[i].task_count && history_is_same_run(&answer->history.items[i], &wanted))
             return &answer->history.items[i];
     return NULL;
-}
-
-// Returns true if the subject's tasks belong to a run with another id after an edit (history_node_runs.h),
-// and opens the summary inquiry of that run.
-static bool defer_to_linked_run(struct api *api, const struct history *history, const struct inquiry *inquiry)
-{
-    struct summaries_item *item = inquiry->detail;
-    const struct ledger_occurrence *of = &inquiry->subject;
-    struct attempts_key key = attempts_key_of(of, of->due_ms);
-    item->absent_ms = 0;
-    for (size_t i = 0; i < history->count; i++) {
-        const struct history_item *task = &history->items[i];
-        key.target = task->key.target;
-        if (!task->run_schedule_version || task->incarnation != of->incarnation ||
-            strcmp(task->job, of->job) != 0 || attempts_key_compare(&task->key, &key) != 0)
-            continue;
-        key = history_run_key(task);
-        summaries_open(api->self, attempts_occurrence(of->job, of->incarnation, &key))->has_failure |=
-            item->has_failure;
-        return true;
-    }
-    return false;
 }
 
 // Notes whether the run waits for an online node that has no record of it (alerts/overdue.c reports that).
@@ -296,17 +271,11 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     const int64_t deleted_ms = answer->history_end.deleted_ms;
     const struct history_item *run = find_run(api, answer, inquiry);
     const uint64_t now_ms = api->self->now_ms;
-    if (!run)
-        return defer_to_linked_run(api, &answer->history, inquiry) ||
-               (!answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX);
-    item->is_watched |= deleted_ms < history_time_ms(run);
-    if (!item->is_by_root && chain_edits_may_split(api->jobs, run)) {
-        item->is_by_root = true;
-        item->root_ms = run->root.time_ms;
-        item->began_ms = history_time_ms(run);
-        inquiry_wake(api->self, inquiry, 0);
-        return false;
+    if (!run) {
+        item->absent_ms = 0;
+        return !answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX;
     }
+    item->is_watched |= deleted_ms < history_time_ms(run);
     if (!item->is_watched && lacks_tasks(run))
         return leave_to_others(api, answer, inquiry, run, deleted_ms);
     const struct run_outcome outcome = api_outcome_of(api, run);
@@ -361,7 +330,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     if (!item->is_done && job && !job->spec.is_per_node)
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EDITED);
     query->reach = item->asks_fleet && item->split != SPLIT_CHECKING ? QUERY_FLEET : QUERY_LOCAL;
-    if (item->is_by_root || item->split == SPLIT_CHECKING)
+    if (item->split == SPLIT_CHECKING)
         query_add_root(&query->filter, item->root_ms, item->began_ms);
     return !item->is_done && find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }

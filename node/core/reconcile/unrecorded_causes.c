@@ -11,7 +11,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/reconcile/inquiry_rule.h"
-#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
@@ -104,14 +103,15 @@ static bool has_successor(const struct api *api, const struct job *job, const st
     const struct inquiry_cause *cause = inquiry->detail;
     const struct definition *definition = jobs_definition(api->jobs, job);
     if (!pacing_of(api, inquiry).may_be_debounced ||
-        inquiry->subject.schedule_version != job->spec.schedule_version)
+        !jobs_find_trigger(job, inquiry->subject.schedule_version, inquiry->subject.trigger))
         return false;
     for (size_t i = self->events.count; i-- > 0;) {
         const struct event_set_item *later = self->events.items[i];
         const int64_t at_ms = stamp_wall_ms(later->stamp);
         if (at_ms > cause->at_ms && inquiry_was_offline(api, &self->id, at_ms) &&
             !inquiry_was_offline(api, &self->id, later->expires_ms) &&
-            event_trigger_matches(self, definition, &definition->triggers[inquiry->subject.trigger], later))
+            event_trigger_matches(self, definition, trigger_by_number(definition, inquiry->subject.trigger),
+                                  later))
             return true;
     }
     return false;
@@ -154,14 +154,7 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
         return examine_unseen(api, job, inquiry, ret_doubt);
     if (cause->origin == INQUIRY_UNCLAIMED)
         return inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
-    if (cause->origin != INQUIRY_RETIRED)
-        return INQUIRY_ASK;
-    CLEANUP(retired_view_deinit) struct retired_view view = {0};
-    const int outcome = retired_view_init(&view, api->ingest, run);
-    if (outcome == RETIRED_OBSOLETE) // the edit has lost to another
-        return INQUIRY_SETTLED;
-    return !outcome && retired_may_close(api->ingest, &view, cause->at_ms, ret_doubt) ? INQUIRY_ASK
-                                                                                      : INQUIRY_WAIT;
+    return INQUIRY_ASK;
 }
 
 // Returns `next`. If that ends the inquiry, deletes the run request that was kept for it.
@@ -272,17 +265,13 @@ static enum inquiry_next_step decide(struct api *api, const struct inquiry *inqu
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
     const struct pacing pacing = pacing_of(api, inquiry);
-    bool has_other_task = false;
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *row = &answer->history.items[i];
         if (!is_paced_by(api, inquiry, row) && !is_about(row, run, cause))
             continue;
         if (run_target_of(&run->target) == RUN_ANY_NODE || node_id_equal(&run->target, &row->key.target))
             return INQUIRY_SETTLED;
-        has_other_task = true;
     }
-    if (inquiry->step == FLEET_RUN && cause->condition == INQUIRY_IF_ELSEWHERE && !has_other_task)
-        return INQUIRY_SETTLED;
     // The record may have been deleted, unless its event or request is still stored (job/low_water_mark.h).
     // Other nodes may have dropped one that expired long ago.
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
@@ -304,5 +293,5 @@ const struct inquiry_rule CAUSE_RULE = {ask,
                                         judge,
                                         .patience_count = 1,
                                         .parallel_count = BOUND(8, 2),
-                                        .wait_min_ms = RETIRED_RECHECK_MS,
-                                        .wait_max_ms = 4 * RETIRED_RECHECK_MS};
+                                        .wait_min_ms = INQUIRY_SYNC_MS,
+                                        .wait_max_ms = 4 * INQUIRY_SYNC_MS};

@@ -199,8 +199,8 @@ static bool is_due(const struct api *api, const struct job *job, uint16_t index,
                    const struct event_set_item *event)
 {
     const struct definition *definition = jobs_definition(api->jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[index];
-    return trigger->kind == DEFINITION_EVENT && event->stamp > job->spec.since &&
+    const struct definition_trigger *trigger = trigger_by_number(definition, index);
+    return trigger->kind == DEFINITION_EVENT && event->stamp > jobs_since(job, index) &&
            event_trigger_matches(api->self, definition, trigger, event) &&
            !blackout_reason(job, index, stamp_wall_ms(event->stamp)) &&
            !event_trigger_is_debounced(api->jobs, job, index, event, 0);
@@ -225,11 +225,10 @@ static void examine_events(struct pass *pass, const struct job *job, bool is_wor
         const struct event_set_item *event = api->self->events.items[i];
         if (!is_in_pass(pass, event) || !(job->spec.is_per_node || is_unseen(api, event->expires_ms)))
             continue;
-        struct expired cause = {{.schedule_version = job->spec.schedule_version, .cause = event->id.hash},
-                                stamp_wall_ms(event->stamp),
-                                event->expires_ms,
-                                false};
+        struct expired cause = {
+            {.cause = event->id.hash}, stamp_wall_ms(event->stamp), event->expires_ms, false};
         for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
+            cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
             if (!is_due(api, job, cause.key.trigger, event))
                 continue;
             if (!is_worker)

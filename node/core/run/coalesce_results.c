@@ -30,9 +30,8 @@ void coalesce_deinit(struct coalesce *held)
 
 uint64_t coalesce_step_ms(const struct job *job, const struct attempts_key *key)
 {
-    bool is_of_schedule = key->schedule_version == job->spec.schedule_version &&
-                          key->trigger < job->trigger_count && run_kind_of_key(key) == RUN_CALENDAR &&
-                          !jobs_is_task(job, &key->target);
+    bool is_of_schedule = jobs_find_trigger(job, key->schedule_version, key->trigger) &&
+                          run_kind_of_key(key) == RUN_CALENDAR && !jobs_is_task(job, &key->target);
     return is_of_schedule ? job->triggers[key->trigger].block_step_ms : 0;
 }
 

@@ -23,6 +23,13 @@ static void end_range(struct schedule *schedule, struct job *job, struct trigger
     blackout->range = (struct skip_range){0};
 }
 
+void blackout_skip_flush(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].blackout)
+            end_range(schedule, job, &job->triggers[i]);
+}
+
 bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
     const char *reason = blackout_reason(job, trigger, at_ms);

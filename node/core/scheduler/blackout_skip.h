@@ -26,5 +26,6 @@ bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t tr
 // Extends the skip records of blackouts, and ends them when the blackout or the ownership does. Returns the
 // monotonic time of the next call, which may have passed, or UINT64_MAX for none.
 uint64_t blackout_skip_maintain(struct schedule *schedule, struct job *job);
+void blackout_skip_flush(struct schedule *schedule, struct job *job); // writes the counts before an edit
 
 #endif

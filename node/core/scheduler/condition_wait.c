@@ -26,8 +26,8 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
     struct attempts_key next = run->key;
     bool is_of_calendar = run_kind_of_key(&next) == RUN_CALENDAR &&
-                          next.schedule_version == job->spec.schedule_version &&
-                          next.trigger < job->trigger_count && job->triggers[next.trigger].compiled;
+                          jobs_find_trigger(job, next.schedule_version, next.trigger) &&
+                          job->triggers[next.trigger].compiled;
     if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
         !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
         return INT64_MAX;

@@ -191,8 +191,9 @@ static bool has_later(const struct schedule *schedule, const struct job *job, co
     const struct due *due = key->trigger < job->trigger_count ? job->triggers[key->trigger].compiled : NULL;
     int64_t later_ms, end_ms;
     return due && run_kind_of_key(key) == RUN_CALENDAR &&
-           key->schedule_version == job->spec.schedule_version && due_next(due, key->due_ms, &later_ms) &&
-           later_ms <= schedule->self->wall_ms && !due_is_blacked_out(due, later_ms, &end_ms);
+           jobs_find_trigger(job, key->schedule_version, key->trigger) &&
+           due_next(due, key->due_ms, &later_ms) && later_ms <= schedule->self->wall_ms &&
+           !due_is_blacked_out(due, later_ms, &end_ms);
 }
 
 bool recovery_is_superseded(const struct schedule *schedule, const struct job *job,

@@ -397,8 +397,8 @@ static int64_t deadline_ms(const struct fanout *fanout)
         return request->body.not_after_ms;
     if (request)
         return request->body.not_after_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
-    if (run_kind_of_key(key) == RUN_EVENT && key->trigger < fanout->version->trigger_count &&
-        fanout->version->triggers[key->trigger].kind == DEFINITION_EVENT)
+    if (run_kind_of_key(key) == RUN_EVENT &&
+        trigger_by_number(fanout->version, key->trigger)->kind == DEFINITION_EVENT)
         return MIN_OF(until_ms, self->wall_ms - 1); // the event has expired
     if (has_time && key->trigger < job->trigger_count && run_version_is_of_schedule(job, key) &&
         job->triggers[key->trigger].compiled) {

@@ -42,8 +42,9 @@ bool misfire_runs_all(const struct schedule *schedule, const struct job *job, co
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
                           int64_t at_ms)
 {
-    assert(state->trigger < definition->trigger_count); // trigger states always match the current definition
-    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    assert(trigger_by_number(definition, state->trigger)->kind !=
+           DEFINITION_NONE); // trigger states always match the current definition
+    const struct definition_trigger *trigger = trigger_by_number(definition, state->trigger);
     if (trigger->kind == DEFINITION_AT && trigger->expires_ms)
         return (int64_t)trigger->expires_ms; // a one-time trigger's own expiry overrides the job's setting
     int64_t window_ms = definition_catch_up_ms(definition, due_period_ms(state->compiled, at_ms));
@@ -64,8 +65,7 @@ int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_of_calendar = key->due_ms && run_kind_of_key(key) == RUN_CALENDAR &&
-                          key->trigger < job->trigger_count &&
-                          key->schedule_version == job->spec.schedule_version;
+                          jobs_find_trigger(job, key->schedule_version, key->trigger);
     if (!definition || !is_of_calendar || !job->triggers[key->trigger].compiled)
         return INT64_MAX;
     return start_time_first_ms(schedule->jobs, job, key, key->due_ms) +
@@ -89,8 +89,7 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
                       int64_t until_ms)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    bool has_deadline = definition && state->trigger < definition->trigger_count &&
-                        definition->triggers[state->trigger].expires_ms;
+    bool has_deadline = definition && trigger_by_number(definition, state->trigger)->expires_ms;
     const struct ledger_skip skip = {.status = LEDGER_MISSED,
                                      .reason = has_deadline ? REASON_CONST(NO_NODE_BEFORE_DEADLINE)
                                                             : REASON_CONST(NO_NODE)};

@@ -27,7 +27,7 @@ struct job_obstacle {
 static int64_t catch_up_end_ms(const struct definition *definition, const struct job *job,
                                const struct attempts_key *key)
 {
-    if (key->schedule_version != job->spec.schedule_version || key->trigger >= job->trigger_count ||
+    if (!jobs_find_trigger(job, key->schedule_version, key->trigger) ||
         !job->triggers[key->trigger].compiled || job->pending.count >= SCHEDULE_QUEUE_MAX)
         return 0;
     const struct trigger_state *state = &job->triggers[key->trigger];

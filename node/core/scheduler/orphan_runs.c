@@ -154,7 +154,8 @@ static bool find_key(const struct schedule *schedule, const struct job *job, con
                      struct attempts_key *ret_key)
 {
     const struct frame_start *start = &frame->start;
-    uint64_t newest = start->trigger == FRAME_TRIGGER_MANUAL ? 0 : job->spec.schedule_version;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const uint64_t newest = definition ? trigger_id_of(definition, start->trigger).schedule_version : 0;
     struct attempts_key key = {.trigger = start->trigger,
                                .target = start->targeted ? schedule->self->id : spread_target(start->task),
                                .due_ms = start->due_ms,
@@ -241,10 +242,7 @@ static struct run *adopt_retired(struct schedule *schedule, const struct frame *
     if (!record)
         return NULL;
     table_record_definition(record, &arena, &definition);
-    struct job stand_in = {.name = name,
-                           .incarnation = record->incarnation,
-                           .former = &definition,
-                           .spec.schedule_version = definition.schedule_version};
+    struct job stand_in = {.name = name, .incarnation = record->incarnation, .former = &definition};
     if (!find_key(schedule, &stand_in, frame, &key)) {
         stop_if_service(schedule, frame);
         return NULL;

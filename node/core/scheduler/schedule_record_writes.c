@@ -95,7 +95,7 @@ void schedule_write_claim(struct schedule *schedule, struct job *job, const stru
 struct attempts_key schedule_key(const struct schedule *schedule, const struct job *job,
                                  const struct trigger_state *state, int64_t due_ms)
 {
-    return (struct attempts_key){.schedule_version = job->spec.schedule_version,
+    return (struct attempts_key){.schedule_version = state->schedule_version,
                                  .trigger = state->trigger,
                                  .target = jobs_target(schedule->jobs, job),
                                  .due_ms = due_ms};

@@ -251,11 +251,12 @@ void suspension_update(struct schedule *schedule, struct job *job)
         event_log_write(schedule->self, job, NULL, cause.reason.packed);
 }
 
-void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
+void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms, uint32_t removed)
 {
     bool may_settle = suspension_may_settle(schedule, job);
     for (size_t i = 0; may_settle && i < job->trigger_count; i++)
-        settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
+        if (removed >> i & 1 || job->suspension->status != LEDGER_BLOCKED)
+            settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
     clear_suspension(job);
 }
 

@@ -54,7 +54,8 @@ void suspension_skip_ended_pauses(struct schedule *schedule, struct job *job, st
 struct reason suspension_explain_ended_pause(const struct schedule *schedule, const struct job *job,
                                              int64_t at_ms, int64_t start_ms);
 // Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
-void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
+// Blocked due times keep waiting, unless their trigger is in the bit set `removed`.
+void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms, uint32_t removed);
 // Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given
 // that the record is written at `wall_ms`.
 int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms);

@@ -246,9 +246,11 @@ static bool is_covered(const struct schedule *schedule, const struct job *job, c
                     !fleet_is_offline(schedule->fleet, &run->round->taken.node));
     }
     // An executor lacks the records of the other triggers, but the owner follows their runs.
-    for (key.trigger = 0; job->ownership.is_executor && key.trigger < job->trigger_count; key.trigger++)
+    for (key.trigger = 0; job->ownership.is_executor && key.trigger < job->trigger_count; key.trigger++) {
+        key.schedule_version = job->triggers[key.trigger].schedule_version;
         if (has_votes(job, &key, run->round))
             return true;
+    }
     return false;
 }
 

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { CLAIMS_DELAY_MS = 10 * 1000 }; // time for the last records to arrive
+
 static int compare(const struct tree_node *node, const void *key)
 {
     const struct inquiry *a = (const void *)node, *b = key;
@@ -18,7 +20,7 @@ static int compare(const struct tree_node *node, const void *key)
 
 void inquiries_init(struct inquiries *inquiries, timer_callback *on_due, void *context)
 {
-    *inquiries = (struct inquiries){.on_due = on_due, .context = context, .oldest_cause_ms = INT64_MAX};
+    *inquiries = (struct inquiries){.on_due = on_due, .context = context};
     tree_init(&inquiries->all, compare);
 }
 
@@ -101,7 +103,13 @@ void inquiry_close(struct self *self, struct inquiry *inquiry)
     free_inquiry(tree_remove(&self->inquiries.all, inquiry));
 }
 
-void inquiries_note_cause(struct self *self, int64_t at_ms)
+void inquiry_open_claims(struct self *self, const char *job)
 {
-    self->inquiries.oldest_cause_ms = MIN_OF(self->inquiries.oldest_cause_ms, at_ms);
+    const struct ledger_occurrence subject = inquiry_about(job);
+    inquiry_open(self, INQUIRY_JOB_CLAIMS, &subject, inquiry_stagger_ms(self, CLAIMS_DELAY_MS), 0);
+}
+
+uint64_t inquiry_stagger_ms(const struct self *self, uint64_t delay_ms)
+{
+    return delay_ms + self->id.b[0] * delay_ms / 256;
 }

@@ -20,9 +20,7 @@ enum inquiry_kind {
     INQUIRY_OWN_TASKS,      // which runs on every node has this node missed?
     INQUIRY_OFFLINE_TASKS,  // which offline nodes have missed this run on every node?
     INQUIRY_UPSTREAM,       // which results of this job have the nodes of its downstream jobs missed?
-    INQUIRY_SCHEDULE,       // has everything that was due under a replaced schedule got its record?
-    INQUIRY_LOST_TASKS,     // which dependent runs of that schedule has this node missed?
-    INQUIRY_ENDED_JOIN,     // what was a join of that schedule still waiting for?
+    INQUIRY_REMOVED,        // do the last due times of a removed trigger have their records?
     INQUIRY_SUMMARY,        // has a run on every node ended, so that its downstream jobs can start?
     INQUIRY_SUMMARY_SEARCH, // which further runs of this job may lack their summary?
     INQUIRY_LATE_TASKS,     // have all tasks of a failed fan-out run succeeded after all?
@@ -68,8 +66,6 @@ struct inquiries {
     // Events and run requests that expired up to this wall time have their inquiries. Later ones must not be
     // pruned.
     int64_t surveyed_ms;
-    int64_t
-        oldest_cause_ms; // wall time of the oldest cause that has arrived since the last survey, or INT64_MAX
 };
 
 // The detail of INQUIRY_CAUSE: the skip record to write if the run has no record.
@@ -82,11 +78,9 @@ struct inquiry_cause {
     enum {
         INQUIRY_IF_NOT_HERE, // the local disk decides
         INQUIRY_IF_NOWHERE,
-        INQUIRY_IF_ELSEWHERE, // another node's task must show that there was a run
     } condition;
     enum {
         INQUIRY_EXPIRED,   // the run still starts if its cause turns up
-        INQUIRY_RETIRED,   // its schedule was replaced or deleted
         INQUIRY_GIVEN_UP,  // a join has stopped waiting
         INQUIRY_UNCLAIMED, // a run request or a backlog's row has expired, and no owner has recorded that
         INQUIRY_UNSEEN,    // it expired while this node was offline, and perhaps all others that knew it
@@ -106,6 +100,8 @@ struct inquiry *inquiry_open(struct self *self, enum inquiry_kind kind,
 // Opens an INQUIRY_CAUSE, unless there is one. Copies the packed reason to its `list`.
 void inquiry_open_cause(struct self *self, const struct ledger_occurrence *run,
                         const struct inquiry_cause *cause, const char *reason, uint64_t delay_ms);
+// Has the claims closed that no owner of the job looks after (reconcile/departed_claims.c).
+void inquiry_open_claims(struct self *self, const char *job);
 void inquiry_wake(struct self *self, struct inquiry *inquiry,
                   uint64_t delay_ms);                           // pursues it within `delay_ms`
 void inquiry_close(struct self *self, struct inquiry *inquiry); // for the reconciler; frees it
@@ -115,7 +111,7 @@ struct inquiry *inquiry_find(const struct self *self, enum inquiry_kind kind,
 // Iterates over the job's inquiries of one kind. Pass NULL as `last` to start; returns NULL at the end.
 struct inquiry *inquiry_next(const struct self *self, enum inquiry_kind kind, const char *job,
                              const struct inquiry *last);
-// Notes the arrival of a cause from wall time `at_ms`, which may belong to a replaced schedule.
-void inquiries_note_cause(struct self *self, int64_t at_ms);
+// Returns a delay of up to twice `delay_ms` that differs between nodes, so that few write the same record.
+uint64_t inquiry_stagger_ms(const struct self *self, uint64_t delay_ms);
 
 #endif

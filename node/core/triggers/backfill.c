@@ -23,6 +23,7 @@ struct backfill {
     const struct run_request *request;
     struct attempts_key key; // of the due time at hand
     int64_t until_ms;
+    struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
     struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for those without a calendar
 };
 
@@ -47,10 +48,13 @@ static uint64_t compile(struct backfill *backfill)
     const struct zone *zone = due_needs_zone(definition)
                                   ? zones_find(backfill->schedule->self, definition->zone, &problem)
                                   : zone_utc();
-    for (size_t i = 0; zone && i < definition->trigger_count; i++)
-        if (!due_open(definition, i, zone, &backfill->triggers[i], &(struct trigger_error){0}))
+    for (size_t i = 0; zone && i < definition->trigger_count; i++) {
+        backfill->ids[i] = trigger_id_at(definition, i);
+        if (backfill->ids[i].since <= backfill->request->stamp &&
+            !due_open(definition, i, zone, &backfill->triggers[i], &(struct trigger_error){0}))
             count += trigger_count_between(due_trigger(backfill->triggers[i]), backfill->request->from_ms - 1,
                                            backfill->until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
+    }
     return count;
 }
 
@@ -75,13 +79,14 @@ static bool settle(struct schedule *schedule, struct job *job, const struct run_
                    struct attempts_key key, bool may_claim)
 {
     CLEANUP(backfill_deinit)
-    struct backfill backfill = {
-        schedule, job, request, key, MIN_OF(request->until_ms, schedule->self->wall_ms), {0}};
+    struct backfill backfill = {schedule, job, request, key,
+                                .until_ms = MIN_OF(request->until_ms, schedule->self->wall_ms)};
     const uint64_t count = compile(&backfill);
     if (!count || count > BACKFILL_COUNT_MAX)
         return false;
     for (size_t i = 0; i < COUNT_OF(backfill.triggers); i++) {
-        backfill.key.trigger = (uint16_t)i;
+        backfill.key.trigger = backfill.ids[i].number;
+        backfill.key.schedule_version = backfill.ids[i].schedule_version;
         backfill.key.due_ms = request->from_ms - 1;
         while (backfill.triggers[i] &&
                trigger_next(due_trigger(backfill.triggers[i]), backfill.key.due_ms, &backfill.key.due_ms) &&
@@ -95,11 +100,14 @@ static bool settle(struct schedule *schedule, struct job *job, const struct run_
 bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
                     const struct run_request *request)
 {
-    const struct attempts_key key = {.schedule_version = job->spec.schedule_version,
-                                     .target = jobs_target(schedule->jobs, job),
-                                     .due_ms = request->from_ms,
-                                     .cause = *id};
-    return request->stamp >= job->spec.since && settle(schedule, job, request, key, true);
+    struct attempts_key key = {
+        .target = jobs_target(schedule->jobs, job), .due_ms = request->from_ms, .cause = *id};
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].compiled && job->triggers[i].schedule_version > key.schedule_version) {
+            key.schedule_version = job->triggers[i].schedule_version;
+            key.trigger = i;
+        }
+    return settle(schedule, job, request, key, true);
 }
 
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,

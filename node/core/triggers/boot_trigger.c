@@ -45,7 +45,7 @@ void triggers_scan_boot(struct schedule *schedule, struct job *job)
     const int64_t ready_ms = self->wall_ms - (int64_t)(self->now_ms - self->booted_ms);
     OWN(job, events).awaits_boot = false;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
-        const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
+        const struct definition_trigger *trigger = trigger_by_number(jobs_definition(schedule->jobs, job), i);
         const struct backlog_row row = {
             .kind = BACKLOG_BOOT,
             .key = cause_key(schedule->sources, job, i, &cause),

@@ -33,10 +33,10 @@ enum { RATE_PERIOD_MS = 3600 * 1000 };
 enum { REORDER_MS = 30 * 1000 }; // longer than the peers wait before they read their disks
 enum { UPLOAD_MS = 15 * 1000 };  // time for a returning node to send the results of its absence
 
-static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
+static int64_t window_start_ms(const struct schedule *schedule, const struct job *job, uint16_t trigger)
 {
     return MAX_OF(schedule->self->wall_ms - completions_window_ms(schedule->jobs, job),
-                  stamp_wall_ms(job->spec.since));
+                  stamp_wall_ms(jobs_since(job, trigger)));
 }
 
 // Returns true if the job's occurrences in memory reach back to `since_ms`, so that one which is not among
@@ -68,7 +68,7 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
 {
     const struct completions *store = &schedule->sources->completions;
     const struct definition_trigger *trigger =
-        &jobs_definition(schedule->jobs, job)->triggers[row->key.trigger];
+        trigger_by_number(jobs_definition(schedule->jobs, job), row->key.trigger);
     const int64_t since_ms = schedule->self->wall_ms -
                              RATE_PERIOD_MS / definition_rate_parts(jobs_definition(schedule->jobs, job));
     struct attempts_key key = row->key;
@@ -142,7 +142,7 @@ static bool lacks_outcome(const struct schedule *schedule, const struct job *job
 {
     const bool is_counted = !has_arrived_late && (ended_ms <= dropped_until_ms(&job->triggers[trigger]) ||
                                                   blackout_reason(job, trigger, ended_ms));
-    return ended_ms > stamp_wall_ms(job->spec.since) && !is_counted &&
+    return ended_ms > stamp_wall_ms(jobs_since(job, trigger)) && !is_counted &&
            is_known_since(schedule, job, ended_ms);
 }
 
@@ -157,7 +157,8 @@ static void miss_below_mark(struct schedule *schedule, struct job *job, const st
                             const struct completions_item *item)
 {
     const int64_t ended_ms = item->result.ended_ms;
-    if (item->is_first_upload && backlog_is_responsible(job) && ended_ms > stamp_wall_ms(job->spec.since) &&
+    if (item->is_first_upload && backlog_is_responsible(job) &&
+        ended_ms > stamp_wall_ms(jobs_since(job, key->trigger)) &&
         !low_water_covers(schedule->jobs, job, item->arrived_ms) &&
         is_known_since(schedule, job, item->arrived_ms))
         schedule_close(schedule, job, key, LEDGER_MISSED, explain_late_arrival(item).packed);
@@ -188,7 +189,7 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     const int64_t ended_ms = last->result.ended_ms;
     row.expires_ms = ended_ms + completions_window_ms(schedule->jobs, job);
     const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
-               is_late = ended_ms <= window_start_ms(schedule, job);
+               is_late = ended_ms <= window_start_ms(schedule, job, row.key.trigger);
     if (low_water_covers(schedule->jobs, job, ended_ms)) { // a pruned run must not be repeated
         miss_below_mark(schedule, job, &row.key, last);
         return false;
@@ -220,7 +221,7 @@ static enum join_state list_join(void *context, struct job *job, uint16_t trigge
     for (size_t i = 0; i < key->part_count; i++)
         buffer_add(&proof, key->parts[i].proof.data, key->parts[i].proof.size);
     const struct completions_item item = {
-        .result.job = jobs_definition(schedule->jobs, job)->triggers[trigger].jobs[last],
+        .result.job = trigger_by_number(jobs_definition(schedule->jobs, job), trigger)->jobs[last],
         .result.ended_ms = key->parts[last].last_ms,
         .arrived_ms = key->arrived_ms};
     const struct backlog_row row = {.key = cause_key(schedule->sources, job, trigger, &key->cause),
@@ -261,7 +262,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     if (!view->is_per_node || !completions_is_per_node(view->items[index]) ||
         of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || upstream_fits(of->trigger, result->status) ||
         !upstream_is_named(of->trigger, job->name, result->job, result->is_hook) ||
-        result->ended_ms <= window_start_ms(schedule, job))
+        result->ended_ms <= window_start_ms(schedule, job, of->index))
         return;
     const struct upstream_key shared = upstream_key_of(of, result);
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)

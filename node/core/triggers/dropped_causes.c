@@ -56,8 +56,8 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
 {
     struct trigger_state *state = &job->triggers[trigger];
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const uint64_t throttle_ms = definition->triggers[trigger].throttle_ms;
-    const uint32_t rate = applied_rate(definition, &definition->triggers[trigger]);
+    const uint64_t throttle_ms = trigger_by_number(definition, trigger)->throttle_ms;
+    const uint32_t rate = applied_rate(definition, trigger_by_number(definition, trigger));
     const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
     if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
         return;
@@ -101,7 +101,7 @@ void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
 void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const struct backlog_row *row)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[row->key.trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, row->key.trigger);
     const uint32_t rate = applied_rate(definition, trigger);
     struct trigger_state *state = &job->triggers[row->key.trigger];
     struct reason reason = row->kind == BACKLOG_EVENT

@@ -51,8 +51,8 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
                           const struct event_set_item *item)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[index];
-    return item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
+    const struct definition_trigger *trigger = trigger_by_number(definition, index);
+    return item->stamp > jobs_since(job, index) && item->expires_ms > schedule->self->wall_ms &&
            event_trigger_matches(schedule->self, definition, trigger, item) &&
            stamp_wall_ms(item->stamp) >= cause_earliest_ms(schedule->jobs, job);
 }
@@ -64,7 +64,7 @@ bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, 
 {
     const struct event_set *set = &jobs->self->events;
     const struct definition *definition = jobs_definition(jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[index];
+    const struct definition_trigger *trigger = trigger_by_number(definition, index);
     for (size_t i = set->count; trigger->quiet_ms && set->items[--i] != event;) {
         const struct event_set_item *later = set->items[i];
         const int64_t at_ms = stamp_wall_ms(later->stamp);
@@ -89,7 +89,7 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
     const struct event_set_item *event = event_set_find(&schedule->self->events, &row->key.cause);
     const uint16_t trigger = row->key.trigger;
     if (!event || event->expires_ms <= schedule->self->wall_ms ||
-        row->key.schedule_version != job->spec.schedule_version ||
+        !jobs_find_trigger(job, row->key.schedule_version, row->key.trigger) ||
         cause_trigger_kind(schedule->sources, job, trigger) != DEFINITION_EVENT)
         return true; // it still needs an outcome
     // A later copy of the delivery may have arrived first
@@ -107,10 +107,12 @@ static void list_event(struct schedule *schedule, struct job *job, const struct 
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     for (uint16_t i = 0; i < job->trigger_count; i++) {
-        if (definition->triggers[i].kind != DEFINITION_EVENT || !matches_event(schedule, job, i, event))
+        if (trigger_by_number(definition, i)->kind != DEFINITION_EVENT ||
+            !matches_event(schedule, job, i, event))
             continue;
-        const int64_t start_ms = delivery_runs_start_ms(definition, &definition->triggers[i], event->stamp,
-                                                        event->is_webhook && event->has_delivery);
+        const int64_t start_ms =
+            delivery_runs_start_ms(definition, trigger_by_number(definition, i), event->stamp,
+                                   event->is_webhook && event->has_delivery);
         backlog_add(&schedule->backlogs, job,
                     (struct backlog_row){.kind = BACKLOG_EVENT,
                                          .key = cause_key(schedule->sources, job, i, &event->id.hash),

@@ -29,7 +29,8 @@ static int64_t regular_ms(const struct schedule *schedule, const struct job *job
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->key.due_ms > schedule->self->wall_ms && due->key.trigger == state->trigger &&
-            due->key.schedule_version == job->spec.schedule_version && run_status_so_far(due) == LEDGER_OPEN)
+            jobs_find_trigger(job, due->key.schedule_version, due->key.trigger) &&
+            run_status_so_far(due) == LEDGER_OPEN)
             return due->key.due_ms;
     }
     if (fixed_delay_is(state))
@@ -42,7 +43,7 @@ static int64_t period_of(const struct schedule *schedule, const struct job *job,
                          const struct trigger_state *state)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, state->trigger);
     bool is_plain = trigger->kind == DEFINITION_EVERY && !job->spec.needs_clock && !definition->due_count;
     return is_plain ? (int64_t)trigger->period_ms : 0;
 }

@@ -28,8 +28,9 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
                            const struct member_events_change *change)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    return triggers_matches_member(schedule->self, definition, &definition->triggers[index], change) &&
-           change->at_ms > stamp_wall_ms(job->spec.since) &&
+    return triggers_matches_member(schedule->self, definition, trigger_by_number(definition, index),
+                                   change) &&
+           change->at_ms > stamp_wall_ms(jobs_since(job, index)) &&
            !low_water_covers(schedule->jobs, job, change->at_ms) &&
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }

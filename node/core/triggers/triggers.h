@@ -14,7 +14,6 @@
 // 3. Call backlog_add() when a cause arises, and from triggers_list() for the causes that are still valid.
 // 4. Add an enum backlog_kind, and its struct backlog_source in triggers_init().
 // 5. In sources/run_cause.c, describe the cause for the runner and for users.
-// 6. If every node knows the causes, list those that an edit overtakes in reconcile/retired_causes.c.
 //
 // Alerts and fill-in runs bypass the backlog, because no sender has had them accepted. An alert is the
 // difference between the present health and the channel's ledger, and is derived again until it is delivered;

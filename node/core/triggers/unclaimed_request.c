@@ -56,6 +56,26 @@ void unclaimed_request_inquire_overtaken(struct schedule *schedule, const struct
         inquire(schedule, job, &key, &row->body, REASON_CONST(VERSION_UNUSABLE));
 }
 
+void unclaimed_request_inquire_deleted(struct schedule *schedule, const struct table_run_request *row)
+{
+    struct ledger_occurrence run = {.incarnation = row->body.incarnation,
+                                    .trigger = OCCURRENCE_RUN_REQUEST,
+                                    .cause = row->record->id.hash};
+    recovery_request_job(&row->body, run.job);
+    const struct table_job *job = jobs_row(schedule->jobs, run.job);
+    const int64_t at_ms = stamp_wall_ms(row->body.stamp);
+    const struct inquiry_cause cause = {.at_ms = at_ms,
+                                        .since_ms = at_ms,
+                                        .status = LEDGER_CANCELLED,
+                                        .condition = INQUIRY_IF_NOWHERE,
+                                        .origin = INQUIRY_UNCLAIMED};
+    if (schedule->self->is_ready && row->body.action == RUN_REQUEST_RUN && job &&
+        job->incarnation > run.incarnation && !table_run_request_is_denied(row) &&
+        !fleet_is_worker(schedule->fleet, &schedule->self->id))
+        inquiry_open_cause(schedule->self, &run, &cause, REASON_CONST(JOB_DELETED),
+                           inquiry_stagger_ms(schedule->self, EVIDENCE_SYNC_MS));
+}
+
 // Returns the inquiry about a request that is about to be pruned, or NULL if it needs none. A worker can
 // record only its own runs.
 static struct inquiry *inquire_pruned(struct schedule *schedule, const struct table_run_request *row)

@@ -21,5 +21,7 @@ void unclaimed_request_inquire_overtaken(struct schedule *schedule, const struct
 // Call before the table is pruned up to the Unix time `until_ms`. A request that expired while this node was
 // offline may be known nowhere else. It leaves the table, but stays on disk until its inquiry is settled.
 void unclaimed_request_set_aside(struct schedule *schedule, int64_t until_ms);
+// Has the request recorded as cancelled if its job is deleted and it has no run.
+void unclaimed_request_inquire_deleted(struct schedule *schedule, const struct table_run_request *row);
 
 #endif

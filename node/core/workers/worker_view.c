@@ -275,8 +275,9 @@ static void add_secret(struct view_set *set, const struct table_job *row, const 
 static bool listens_to(const struct self *self, const struct definition *definition,
                        const struct event_set_item *event)
 {
-    for (size_t i = 0; event->stamp > definition->since && i < definition->trigger_count; i++)
+    for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].kind == DEFINITION_EVENT &&
+            event->stamp > trigger_id_at(definition, i).since &&
             event_fires(&self->directory, definition, &definition->triggers[i], event))
             return true;
     return false;

@@ -11,7 +11,7 @@ void check_charge(const struct check *check, struct rate_limit *limit)
     const struct frame_start *start = check->start;
     if (check_is_manual(check))
         return;
-    const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(&check->definition, start->trigger);
     struct rate_limit_interval started = {.job = check->job_hash,
                                           .trigger = check_bucket(check),
                                           .last = check->key,
@@ -32,9 +32,10 @@ bool check_may_skip_sync(const struct check *check)
     if (!hash_is_zero(&check->start->cause_record) || check->start->attempt > 1 ||
         definition->guarantee == DEFINITION_AT_MOST_ONCE ||
         definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
-        definition->busy == DEFINITION_BUSY_ALLOW || check->start->trigger >= definition->trigger_count)
+        definition->busy == DEFINITION_BUSY_ALLOW ||
+        trigger_by_number(definition, check->start->trigger)->kind == DEFINITION_NONE)
         return false;
-    const struct definition_trigger *trigger = &definition->triggers[check->start->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, check->start->trigger);
     if (trigger->kind != DEFINITION_EVERY || trigger->period_ms > FREQUENT_PERIOD_MS)
         return false;
     struct ledger_occurrence previous = check->occurrence;

@@ -231,7 +231,7 @@ void check_complete_key(struct check *check)
     } else if (check_is_backfill(check)) {
         complete_backfill_key(check);
     } else {
-        complete_trigger_key(check, &check->definition.triggers[check->start->trigger]);
+        complete_trigger_key(check, trigger_by_number(&check->definition, check->start->trigger));
     }
     if (check->event && check->event->event.position.series)
         complete_delivery_key(check);

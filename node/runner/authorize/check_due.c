@@ -31,7 +31,7 @@ static int64_t rollout_ms(const struct check *check, const struct due *due)
 static int64_t window_ms(const struct check *check, const struct due *due)
 {
     const struct definition *definition = &check->definition;
-    const struct definition_trigger *source = &definition->triggers[check->start->trigger];
+    const struct definition_trigger *source = trigger_by_number(definition, check->start->trigger);
     if (source->kind == DEFINITION_AT && source->expires_ms)
         return (int64_t)source->expires_ms + (check->start->attempt > 1 ? check_waiting_ms(check) : 0);
     int64_t window_ms =
@@ -79,7 +79,7 @@ static int verify_fill_in(struct check *check, const struct definition_trigger *
 static int verify_offset(struct check *check)
 {
     const struct definition *definition = &check->definition;
-    const struct definition_trigger *trigger = &definition->triggers[check->start->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, check->start->trigger);
     if (!check->start->clock_offset_ms)
         return 0;
     if (!is_plain_interval(definition, trigger))
@@ -97,7 +97,7 @@ static int verify_due_time(struct check *check, const struct due *due)
 {
     int64_t due_ms = check->start->due_ms + check->start->zone_shift_ms,
             late_ms = check_wall_ms(check) - due_ms;
-    if (due_ms <= stamp_wall_ms(check->definition.since))
+    if (due_ms <= stamp_wall_ms(trigger_id_of(&check->definition, check->start->trigger).since))
         return check_deny(check, REASON_DUE_BEFORE_SCHEDULE);
     if (late_ms < 0)
         return check_deny(check, REASON_NOT_YET_DUE, -late_ms);
@@ -157,7 +157,8 @@ static int verify_trigger(struct check *check)
         return CHECK_DENIED;
     struct due *due = NULL;
     struct trigger_error error = {0};
-    int outcome = due_open(definition, check->start->trigger, zone, &due, &error);
+    int outcome =
+        due_open(definition, trigger_position(definition, check->start->trigger), zone, &due, &error);
     if (outcome == DUE_NO_CALENDAR)
         return check_deny(check, REASON_TRIGGER_WITHOUT_DUE_TIMES);
     if (outcome)
@@ -181,8 +182,9 @@ static int verify_manual_run(struct check *check)
 static bool depends_on_zone(const struct check *check)
 {
     const struct definition *definition = &check->definition;
-    return check->start->trigger < definition->trigger_count && !check_is_backfill(check) &&
-           definition->triggers[check->start->trigger].kind == DEFINITION_CRON &&
+    return trigger_by_number(definition, check->start->trigger)->kind != DEFINITION_NONE &&
+           !check_is_backfill(check) &&
+           trigger_by_number(definition, check->start->trigger)->kind == DEFINITION_CRON &&
            strcmp(definition->zone, "UTC") != 0;
 }
 
@@ -194,19 +196,18 @@ int check_due(struct check *check)
     // A schedule stamped in the future was signed with a wrong clock, so treat it as already in effect.
     // The network process could claim any clock offset, so a negative one counts only where it costs a
     // period.
-    const bool is_interval = start->trigger < check->definition.trigger_count &&
-                             check->definition.triggers[start->trigger].kind == DEFINITION_EVERY;
+    const bool is_interval = trigger_by_number(&check->definition, start->trigger)->kind == DEFINITION_EVERY;
     const int64_t wall_ms =
         is_interval ? check_wall_ms(check) : MAX_OF(check_wall_ms(check), check->context->wall_ms);
-    if (stamp_wall_ms(check->definition.since) > wall_ms)
+    if (stamp_wall_ms(trigger_id_of(&check->definition, check->start->trigger).since) > wall_ms)
         check->definition.since = stamp_of_wall_ms(start->due_ms - 1);
     if (check_is_manual(check)) {
         const int outcome = verify_manual_run(check);
         return outcome ? outcome : check_repeated_files(check);
     }
-    if (start->trigger >= check->definition.trigger_count)
+    if (trigger_by_number(&check->definition, start->trigger)->kind == DEFINITION_NONE)
         return check_deny(check, REASON_TRIGGER_MISSING, start->trigger + 1u);
-    const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(&check->definition, start->trigger);
     if (check_is_backfill(check))
         return verify_trigger(check);
     if (trigger->kind == DEFINITION_EVERY && !start->due_ms && !hash_is_zero(&start->cause_record))

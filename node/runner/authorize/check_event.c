@@ -129,8 +129,9 @@ static int verify_interval(struct check *check, const struct definition_trigger 
     const struct definition *definition = &check->definition;
     const struct rate_limit_interval *last =
         rate_limit_find_interval(check->context->rate_limit, &check->job_hash, start->trigger);
-    int64_t first_ms =
-        MAX_OF(stamp_wall_ms(definition->since) + (int64_t)trigger->period_ms, definition->not_before_ms);
+    int64_t first_ms = MAX_OF(stamp_wall_ms(trigger_id_of(&check->definition, check->start->trigger).since) +
+                                  (int64_t)trigger->period_ms,
+                              definition->not_before_ms);
     if (check_has_other_cause(check))
         return check_deny(check, REASON_INTERVAL_WITH_CAUSE);
     if (start->due_ms > check_wall_ms(check))
@@ -196,8 +197,9 @@ static int verify_event_time(struct check *check)
     if (event->expires_ms <= at_ms || event->expires_ms - at_ms > LIMIT_EVENT_MS_MAX)
         return check_deny(check, REASON_EVENT_LIFETIME);
     // A delivery outlives edits, because the replay guard knows it by its position.
-    if (event->position.series ? event->incarnation != check->definition.incarnation
-                               : event->stamp <= check->definition.since)
+    if (event->position.series
+            ? event->incarnation != check->definition.incarnation
+            : event->stamp <= trigger_id_of(&check->definition, check->start->trigger).since)
         return check_deny(check, REASON_EVENT_BEFORE_SCHEDULE);
     if (at_ms > wall_ms + LIMIT_STAMP_AHEAD_MS)
         return check_deny(check, REASON_EVENT_IN_FUTURE);
@@ -275,7 +277,7 @@ static int64_t upstream_window_ms(const struct definition *definition)
 static int verify_upstream_time(struct check *check, int64_t ended_ms)
 {
     int64_t wall_ms = check->context->wall_ms;
-    if (ended_ms <= stamp_wall_ms(check->definition.since))
+    if (ended_ms <= stamp_wall_ms(trigger_id_of(&check->definition, check->start->trigger).since))
         return check_deny(check, REASON_UPSTREAM_BEFORE_SCHEDULE);
     if (ended_ms + upstream_window_ms(&check->definition) < wall_ms)
         return check_deny(check, REASON_UPSTREAM_TOO_OLD);

@@ -21,7 +21,7 @@ static void identify_occurrence(struct check *check)
     struct hasher hasher;
     check->occurrence = (struct ledger_occurrence){
         .incarnation = check->definition.incarnation,
-        .schedule_version = check_is_manual(check) ? 0 : check->definition.schedule_version,
+        .schedule_version = trigger_id_of(&check->definition, start->trigger).schedule_version,
         .trigger = start->trigger,
         .target = start->targeted ? check->context->verified->self : spread_target(start->task),
         .due_ms = start->due_ms,
@@ -287,7 +287,7 @@ static struct definition_due find_due(const struct check *check)
         return never;
     if (check->request)
         return (struct definition_due){stamp_wall_ms(check->request->request.stamp), true};
-    const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(&check->definition, start->trigger);
     switch (trigger->kind) {
     case DEFINITION_EVENT:
         return (struct definition_due){check->event_ms, !check->event->is_from_node};
@@ -392,7 +392,7 @@ static int rule_capacity(struct check *check)
     if (outcome != 0)
         return outcome;
     if (check->starts_per_hour && !check_is_within_rate(check, check->starts_per_hour)) {
-        if (check->definition.triggers[check->start->trigger].kind != DEFINITION_ALERT)
+        if (trigger_by_number(&check->definition, check->start->trigger)->kind != DEFINITION_ALERT)
             check->rule = FRAME_RULE_PENDING; // a job's rate only delays
         return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
     }

@@ -98,7 +98,8 @@ static void authorize(struct runner *runner, struct streams_item *item)
     int outcome = check_eligibility(&check, &context, &start);
     const struct definition_trigger *trigger = definition_find_stream(&check.definition);
     if (trigger)
-        item->trigger = (uint16_t)(trigger - check.definition.triggers);
+        item->trigger =
+            trigger_id_at(&check.definition, (size_t)(trigger - check.definition.triggers)).number;
     if (outcome == 0 && trigger && !check.is_paused)
         outcome = enable(runner, item, &check, trigger);
     if (outcome == CHECK_NEED) {

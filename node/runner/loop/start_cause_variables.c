@@ -51,7 +51,7 @@ static const char *cause_text(const struct check *check)
         return "backfill";
     if (definition_is_ensured(&check->definition))
         return "ensure";
-    enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
+    enum definition_trigger_kind kind = trigger_by_number(&check->definition, check->start->trigger)->kind;
     return TEXT_AT(texts, kind, check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule");
 }
 
@@ -242,8 +242,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
                                         .node = check->self->name,
                                         .cause = cause_text(check)};
     environment_init(environment, &check->definition, &check->user, &run);
-    if (check->start->trigger < check->definition.trigger_count)
-        trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
+    if (trigger_by_number(&check->definition, check->start->trigger)->kind != DEFINITION_NONE)
+        trigger_text_print(trigger_by_number(&check->definition, check->start->trigger), trigger);
     environment_set(environment, "KATYDID_TRIGGER", trigger);
     add_root_due(environment, root_due_ms(check));
     if (task_list_find(&check->definition.batch, check->start->task))

@@ -39,8 +39,9 @@ static struct hash hash_run(const char *kind, int64_t time_ms, struct bytes deta
 static void set_alias(const struct ballot_box_start *start, struct ballot_value *value)
 {
     struct due *due = NULL;
-    if (!start->zone || due_open(start->definition, start->occurrence->trigger, start->zone, &due,
-                                 &(struct trigger_error){0}))
+    if (!start->zone ||
+        due_open(start->definition, trigger_position(start->definition, start->occurrence->trigger),
+                 start->zone, &due, &(struct trigger_error){0}))
         return;
     const int64_t local_ms = trigger_local_ms(due_trigger(due), start->due_ms);
     due_free(due);
@@ -67,7 +68,9 @@ struct ballot ballot_box_describe(const struct ballot_box_start *start, const st
     const struct ledger_occurrence *occurrence = start->occurrence;
     const bool is_scheduled = run_kind_of(occurrence) == RUN_CALENDAR;
     const struct definition_trigger *trigger =
-        occurrence->trigger < definition->trigger_count ? &definition->triggers[occurrence->trigger] : NULL;
+        trigger_by_number(definition, occurrence->trigger)->kind != DEFINITION_NONE
+            ? trigger_by_number(definition, occurrence->trigger)
+            : NULL;
     struct ballot ballot = {
         .value = {.list = voter_list_current(log).id,
                   .occurrence = occurrence_id_of(occurrence).hash,

@@ -172,7 +172,8 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
                           const struct hash *id, bool is_exact)
 {
     for (size_t i = 0; i < definition->trigger_count; i++) {
-        if (definition->triggers[i].kind != DEFINITION_FILE || is_bound(watchers, id, i))
+        const struct trigger_id trigger = trigger_id_at(definition, i);
+        if (definition->triggers[i].kind != DEFINITION_FILE || is_bound(watchers, id, trigger.number))
             continue;
         struct watchers_item *item = find_unused(watchers, definition, id, i, is_exact);
         if (!item && is_exact)
@@ -182,8 +183,8 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
             end_last_scan(item);
         item->definition = *id;
         item->dropped_by = (struct hash){{0}};
-        item->schedule_version = definition->schedule_version;
-        item->trigger = (uint16_t)i;
+        item->schedule_version = trigger.schedule_version;
+        item->trigger = trigger.number;
         item->is_enabled = false; // until the new definition has been authorized
         item->retry_ms = item->returned_ms = 0;
     }
@@ -380,7 +381,7 @@ void watchers_cancel_overdue(struct watchers *watchers, uint64_t now_ms)
 void watchers_enable(struct watchers *watchers, struct watchers_item *item,
                      const struct definition *definition, const struct account *user, uint64_t now_ms)
 {
-    const struct definition_trigger *trigger = &definition->triggers[item->trigger];
+    const struct definition_trigger *trigger = trigger_by_number(definition, item->trigger);
     const struct hash arguments = hash_arguments(trigger, user);
     if (!hash_equal(&arguments, &item->arguments))
         stop_watcher(item);

@@ -46,7 +46,7 @@ struct watchers_item { // one file trigger of one job
     uint64_t last_scan_until_ms; // nonzero while the path of a dropped trigger awaits its last scan
     bool is_unchecked; // the last scan failed or timed out, so more files may have changed than are pending
     struct share_owner owner;  // the key of the job; set by the caller of watchers_enable()
-    uint64_t schedule_version; // in which `trigger` is the index; 0 until a definition has the trigger
+    uint64_t schedule_version; // of the trigger; 0 until a definition has the trigger
     uint16_t trigger;
     uint32_t wanted; // bits of enum definition_file_change
     uint64_t throttle_ms;

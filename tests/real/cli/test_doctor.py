@@ -239,10 +239,10 @@ class Jobs(Case):
     @suite.nightly
     def test_downtime_and_jitter_are_explained(self):
         one = self.fleet.first_node()
-        one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
-        one.add("missed", "--at", "in 3s", "--expires", "1s", "--", "true")
+        one.add("caught", "--at", "in 9s", "--expires", "1h", "--", "true")
+        one.add("missed", "--at", "in 9s", "--expires", "1s", "--", "true")
         one.add("shaky", "--every", "2s", "--jitter", "1s", "--", "true")
-        back = time.time() + 12
+        back = time.time() + 18
         one.stop()
         fleet.wait_until(lambda: time.time() > back, 30, "the jobs were due")
         one.start()
@@ -520,7 +520,7 @@ class Ports(Case):
         self.wait_for(one, r"^there may not have started at .*: it was assigned to three, which has been offline since", seconds=90)
         self.assertEqual(self.wait_for(three, r"^no other node is reachable", seconds=150)["command"], "ip address")
         for node in (one, three):
-            node.run("set", "tick", "--note", node.name)
+            node.run("set", "tick", "--note", node.name, "--accept", "all")
         self.fleet.network.plug(three.index)
         self.wait_for(one, r"^tick ran more than once for \d+ due times", r"^tick was changed on two nodes", seconds=90)
 

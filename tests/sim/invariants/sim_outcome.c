@@ -2,7 +2,6 @@
 
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
-#include "node/core/reconcile/retired_schedules.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -24,7 +23,7 @@ enum {
     CORRECTION_MS = 4000,   // maximum error of a corrected clock, whose reference may step too
     FORGOTTEN_MS = 30000,   // due times this long before a disk image may be recorded after it
     QUERY_MS = 2000,        // time needed to query all nodes
-    FORGED_CLAIM_MS = RETIRED_GRACE_MS + 2 * RETIRED_RECHECK_MS,
+    FORGED_CLAIM_MS = 210 * 1000,
     AHEAD_MS = 12000, // how far ahead claims are made, even for a schedule that then changes
 };
 
@@ -373,7 +372,7 @@ static enum sim_exemption excuse_open(const struct sim *sim, const char *job,
     if (outcome->is_unknowable)
         return EXEMPT_OUTCOME_LEFT_UNHEARD;
     // A claim on a retired schedule stays open as long as its executor might still run it
-    // (retired_schedules.h).
+    // (removed_triggers.h).
     return sim_exempt_if(outcome->is_forged && outcome->due_ms + FORGED_CLAIM_MS > sim_wall_ms(sim),
                          EXEMPT_OUTCOME_FORGED);
 }

@@ -9,6 +9,7 @@
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/random/random_run.h"
 #include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_malicious.h"
 #include "tests/sim/world/sim_net.h"
 
@@ -402,16 +403,15 @@ static bool is_all_up(const struct random_run *world)
 }
 
 // Returns whether any node still has claims of a retired schedule to close, which takes a while
-// (retired_schedules.h).
+// (departed_claims.c).
 static bool has_retired_claims(const struct random_run *world)
 {
     for (size_t i = 0; i < world->sim->node_count; i++) {
         const struct core *core = world->sim->nodes[i]->core;
         if (core && core->self.inquiries.queues[INQUIRY_CAUSE].count)
             return true;
-        for (size_t k = 0; core && k < core->ingest.retired.count; k++)
-            if (!core->ingest.retired.items[k].is_idle)
-                return true;
+        if (core && sim_inspect_count(world->sim->nodes[i], SIM_COUNT_RETIRED_SCHEDULES))
+            return true;
     }
     return false;
 }

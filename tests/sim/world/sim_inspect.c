@@ -117,7 +117,9 @@ size_t sim_inspect_count(const struct sim_node *node, enum sim_count what)
     case SIM_COUNT_AWAITED_SUMMARIES:
         return core->self.inquiries.queues[INQUIRY_SUMMARY].count;
     case SIM_COUNT_RETIRED_SCHEDULES:
-        return core->ingest.retired.count;
+        return core->self.inquiries.queues[INQUIRY_REMOVED].count +
+               core->self.inquiries.queues[INQUIRY_JOB_CLAIMS].count +
+               core->self.inquiries.queues[INQUIRY_CLAIM].count;
     case SIM_COUNT_INBOXES:
         return core->sources.deliveries.count;
     case SIM_COUNT_DELIVERY_IDS:

@@ -59,6 +59,14 @@ bool sim_inspect_has_job(const struct sim_node *node, const char *name)
     return node->core && jobs_find(&node->core->jobs, name);
 }
 
+static uint32_t count_triggers(const struct job *job)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        count += job->triggers[i].schedule_version != 0;
+    return count;
+}
+
 struct sim_inspect_job sim_inspect_job(const struct sim_node *node, const char *name)
 {
     const struct job *job = get_job(node, name);
@@ -69,7 +77,7 @@ struct sim_inspect_job sim_inspect_job(const struct sim_node *node, const char *
         .has_problem = job->problem != NULL,
         .has_warning =
             jobs_warning(job) != NULL || (job->row && poison_guard_suspects(&node->core->schedule, job)),
-        .trigger_count = job->trigger_count,
+        .trigger_count = count_triggers(job),
         .is_owner = job->ownership.role == OWNER_STATE_OWNER,
         .is_taking_over = job->ownership.role == OWNER_STATE_TAKING,
         .is_executor = job->ownership.is_executor,

@@ -1,6 +1,7 @@
 #include "tests/sim/world/sim_job.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/core/core_state.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/job_outline.h"
 #include "proto/record/transient_job.h"
@@ -17,8 +18,10 @@ enum { REQUEST_TTL_MS = 600000, KEEP_RUNS = 100000 };
 
 void sim_jobs_deinit(struct sim_jobs *jobs)
 {
-    for (size_t i = 0; i < jobs->name_count; i++)
+    for (size_t i = 0; i < jobs->name_count; i++) {
         free(jobs->names[i].pauses);
+        buffer_deinit(&jobs->names[i].body);
+    }
     free(jobs->names);
     free(jobs->versions);
     free(jobs->signed_);
@@ -297,6 +300,14 @@ static bool has_workers(const struct sim *sim)
     return false;
 }
 
+static bool has_trigger_ids(const struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->core && !features_has(&sim->nodes[i]->core->self.features, FEATURES_TRIGGER_IDS))
+            return false;
+    return true;
+}
+
 struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
 {
     struct sim_name *name = find_or_add(sim, job->name);
@@ -331,6 +342,13 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     definition.schedule_version = name->schedule_version;
     definition.since = name->since;
     definition.ensured_since = job->ensured_since;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
+    struct definition before;
+    if (!is_new && !definition_decode(buffer_view(&name->body), &arena, &before) && has_trigger_ids(sim))
+        trigger_ids_inherit(&definition, &before, ids);
+    buffer_clear(&name->body);
+    definition_encode(&definition, &name->body);
     struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = &record.envelope};
     definition_encode(&definition, &record.envelope);
     (has_workers(sim) && !job->lacks_outline ? outline_sign_all : envelope_sign_all)(&sim->fleet->operator_,

@@ -107,6 +107,7 @@ struct sim_name { // the latest signed state of a job
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // as listed in that definition
     size_t replaced_count;
     struct hash schedule;
+    struct buffer body;  // of the latest definition
     struct hash *pauses; // owned; pauses that have not been lifted
     size_t pause_count, pause_capacity;
     bool is_deleted;

@@ -176,7 +176,6 @@ void support_core_deinit(struct support_core *core)
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
     inquiries_deinit(&core->self.inquiries);
-    retired_deinit(&core->ingest.retired);
     held_deinit(&core->ingest.held);
     refused_deinit(&core->ingest.refused);
     replication_deinit(&core->ledger.replication);
@@ -376,7 +375,7 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     support_core_add_record(core, record);
     name_join_job(made.namespace_name, made.name, name);
     struct job *job = jobs_get(&core->jobs, name);
-    jobs_reset_triggers(job, 0);
+    jobs_reset_triggers(job, NULL, 0);
     FORCE(job->incarnation) = made.incarnation;
     FORCE(job->row) = jobs_row(&core->jobs, name);
     FORCE(job->spec.definition_id) = id;

@@ -292,11 +292,12 @@ static void close_due_times(struct restoring *restoring, const struct table_job 
     table_record_definition(job->active, &arena, &definition);
     const bool has_calendars = preview_open_definition(&definition, NULL, &preview, &error) == 0;
     for (size_t i = 0, calendar = 0; i < definition.trigger_count; i++) {
-        cursors[i] = (struct ledger_cursor){.incarnation = job->incarnation,
-                                            .schedule_version = definition.schedule_version,
-                                            .trigger = (uint16_t)i,
-                                            .decided_ms = restoring->made_ms,
-                                            .epoch = {.number = 1, .node = restoring->self}};
+        cursors[i] =
+            (struct ledger_cursor){.incarnation = job->incarnation,
+                                   .schedule_version = trigger_id_at(&definition, i).schedule_version,
+                                   .trigger = trigger_id_at(&definition, i).number,
+                                   .decided_ms = restoring->made_ms,
+                                   .epoch = {.number = 1, .node = restoring->self}};
         if (definition.spread == DEFINITION_SPREAD_ALL)
             cursors[i].target = restoring->self;
         name_join_job(definition.namespace_name, definition.name, cursors[i].job);

@@ -69,7 +69,7 @@ static void add_inputs(struct search *search, const struct control_run *row)
                                                   row->is_per_node ? row->node : NULL};
         struct upstream_runs upstream;
         if (definition->triggers[i].kind != DEFINITION_AFTER ||
-            !(is_retry || (row->trigger == i && row->trigger_text[0])))
+            !(is_retry || (row->trigger == trigger_id_at(definition, i).number && row->trigger_text[0])))
             continue;
         upstream_runs_find(search->client, &query, &upstream);
         if (!upstream.is_complete)

@@ -144,6 +144,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     if (view->row) {
         job_view_base(&session->trust, view, &base);
         job_change_set_next(definition, &base, stamp);
+        RETURN_IF_ERROR(demand_fit_triggers(session, definition, base.definition));
         job_yaml_print_beside(base.definition, definition, name, &step->before);
         job_yaml_print_beside(definition, base.definition, name, &step->after);
         if (source && !has_source(base.definition, source))
@@ -155,7 +156,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
         sign_batch_add_definition(plan->batch, definition, plan->revert ? &plan->revert->origin : &inherited);
     // Drop what points into `base`, which goes out of scope.
     definition->source = source;
-    definition->settle_count = definition->replaced_count = 0;
+    definition->settle_count = definition->replaced_count = definition->trigger_id_count = 0;
     return status;
 }
 

@@ -153,9 +153,10 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     if (is_unchanged(editing, definition))
         return COMMAND_DONE;
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
+    job_change_set_next(definition, &editing->base, sign_stamp(signer));
+    RETURN_IF_ERROR(demand_fit_triggers(editing->session, definition, editing->base.definition));
     const struct active_join join =
         active_runs_find_join(&editing->session->client, &editing->view->signed_.definition, definition);
-    job_change_set_next(definition, &editing->base, sign_stamp(signer));
     add_options_keep_due(editing->line, definition, &editing->set.arena);
     const struct gate_origin origin = gate_origin_of_job(signer->trust, &editing->view->signed_);
     RETURN_IF_ERROR(sign_definition(signer, definition, &origin, session_add(editing->session), NULL));

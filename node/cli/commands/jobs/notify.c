@@ -15,6 +15,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "proto/reason/reason.h"
@@ -280,6 +281,7 @@ static int put_channel(struct session *session, struct job_schema_job *job)
         job_view_base(&session->trust, view, &base);
         job_change_keep_anchors(job, base.definition);
         job_change_set_next(&definition, &base, sign_stamp(&session->signer));
+        RETURN_IF_ERROR(demand_fit_triggers(session, &definition, base.definition));
     } else {
         job_change_set_first(&definition, view->dead_incarnation + 1, sign_stamp(&session->signer));
     }

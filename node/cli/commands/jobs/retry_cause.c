@@ -257,7 +257,8 @@ static int copy_upstream(struct repeat *repeat)
     const bool is_given_up =
         reason_code(run->reason) == REASON_JOIN_GIVEN_UP || reason_code(run->reason) == REASON_JOIN_FORGOTTEN;
     const struct upstream_runs_query query = {
-        &repeat->session.view.signed_.definition, run->trigger, &run->root,
+        &repeat->session.view.signed_.definition,
+        trigger_position(&repeat->session.view.signed_.definition, run->trigger), &run->root,
         is_given_up ? 0 : MAX_OF(run->due_ms, run->ended_ms), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
@@ -344,9 +345,9 @@ int retry_cause_copy(struct repeat *repeat)
 {
     const struct control_run *run = repeat->run;
     const struct definition *definition = &repeat->session.view.signed_.definition;
-    const struct definition_trigger *trigger =
-        run->trigger_text[0] && run->trigger < definition->trigger_count ? &definition->triggers[run->trigger]
-                                                                         : NULL;
+    const struct definition_trigger *trigger = run->trigger_text[0] && run->trigger < LIMIT_TRIGGER_COUNT_MAX
+                                                   ? trigger_by_number(definition, run->trigger)
+                                                   : NULL;
     if (trigger && trigger->kind == DEFINITION_AFTER)
         return copy_upstream(repeat);
     if (trigger && trigger->kind == DEFINITION_FILE)

@@ -176,8 +176,8 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
     struct print_text *note = &chain->notes[job - chain->graph.jobs];
     struct step step = {.job = job,
                         .occurrence = {.incarnation = definition->incarnation,
-                                       .schedule_version = definition->schedule_version,
-                                       .trigger = (uint16_t)index,
+                                       .schedule_version = trigger_id_at(definition, index).schedule_version,
+                                       .trigger = trigger_id_at(definition, index).number,
                                        .cause = ended->id.hash},
                         .deadline_ms = clock_now_ms() + chain->within_ms};
     snprintf(step.occurrence.job, NAME_JOB_SIZE, "%s", job->name);

@@ -181,7 +181,8 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
     NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job) {
         const struct job *job = store->downstreams[i].job;
         if (job->spec.is_per_node && completions_is_wanted(sources, &store->downstreams[i], item) &&
-            ended_ms > stamp_wall_ms(job->spec.since) && jobs_runs_on(sources->jobs, job, &node->id) &&
+            ended_ms > stamp_wall_ms(jobs_since(job, store->downstreams[i].trigger)) &&
+            jobs_runs_on(sources->jobs, job, &node->id) &&
             ended_ms >= directory_node_labelled_ms(node, &jobs_definition(sources->jobs, job)->where) &&
             (!node->is_worker || allowed_workers(sources->jobs, job, ended_ms)))
             return true;

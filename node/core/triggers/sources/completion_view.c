@@ -134,8 +134,9 @@ struct upstream_trigger completions_trigger(const struct trigger_sources *source
                                             uint16_t trigger)
 {
     const struct trigger_join *join = job->triggers[trigger].join;
-    return (struct upstream_trigger){job->name, &jobs_definition(sources->jobs, job)->triggers[trigger],
-                                     trigger, join ? join->window : NULL, stamp_wall_ms(job->spec.since)};
+    return (struct upstream_trigger){job->name,
+                                     trigger_by_number(jobs_definition(sources->jobs, job), trigger), trigger,
+                                     join ? join->window : NULL, stamp_wall_ms(jobs_since(job, trigger))};
 }
 
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,

@@ -87,8 +87,6 @@ int custom_events_add(struct trigger_sources *sources, struct bytes envelope, en
     case 0:
         if (sources->self->is_ready)
             *APPEND(events->arrived, events->arrived_count, events->arrived_capacity) = result->id.hash;
-        if (sources->self->is_ready && event_set_find(set, &result->id.hash))
-            inquiries_note_cause(sources->self, stamp_wall_ms(event_set_find(set, &result->id.hash)->stamp));
         return 0;
     case EVENT_SET_KNOWN:
         return INGEST_KNOWN;

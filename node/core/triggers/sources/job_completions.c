@@ -61,10 +61,11 @@ static struct completions_downstream make_downstream(struct job *job, const stru
                                                      size_t index)
 {
     const struct definition_trigger *trigger = &definition->triggers[index];
+    const struct trigger_id id = trigger_id_at(definition, index);
     struct completions_downstream downstream = {.job = job,
-                                                .schedule_version = definition->schedule_version,
+                                                .schedule_version = id.schedule_version,
                                                 .outcome = trigger->outcome,
-                                                .trigger = (uint16_t)index};
+                                                .trigger = id.number};
     downstream.has_rates = !trigger->all && (trigger->job_count > 1 || strpbrk(trigger->jobs[0], "*?[")) &&
                            definition_rate(definition, trigger) != DEFINITION_RATE_NONE;
     for (size_t i = 0; i < trigger->job_count; i++)
@@ -81,7 +82,9 @@ static void add_replaced(struct trigger_sources *sources, struct job *job)
             version.definition->schedule_version == job->spec.schedule_version)
             continue;
         for (size_t k = 0; k < version.definition->trigger_count; k++)
-            if (version.definition->triggers[k].kind == DEFINITION_AFTER)
+            if (version.definition->triggers[k].kind == DEFINITION_AFTER &&
+                !jobs_find_trigger(job, trigger_id_at(version.definition, k).schedule_version,
+                                   trigger_id_at(version.definition, k).number))
                 *APPEND(store->replaced, store->replaced_count, store->replaced_capacity) =
                     make_downstream(job, version.definition, k);
     }
@@ -227,7 +230,7 @@ static struct attempts_key key_after(const struct trigger_sources *sources,
                                .trigger = downstream->trigger,
                                .target = jobs_target(sources->jobs, job),
                                .cause = item->result.occurrence.hash};
-    if (key.schedule_version == job->spec.schedule_version && job->triggers[key.trigger].join) {
+    if (jobs_find_trigger(job, key.schedule_version, key.trigger) && job->triggers[key.trigger].join) {
         const struct upstream_trigger of = completions_trigger(sources, job, key.trigger);
         const struct upstream_key shared = upstream_key_of(&of, &item->result);
         key.cause = upstream_join_cause(&of, &shared);
@@ -368,7 +371,6 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     store->size += item->envelope.size;
     NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job)
         completions_wake(sources, store->downstreams[i].job->name);
-    inquiries_note_cause(sources->self, item->result.ended_ms);
 }
 
 // When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on
@@ -402,7 +404,7 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
 {
     NAME_INDEX_FOR_EACH (i, &sources->completions.index, job->name) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
-        if (at_ms > stamp_wall_ms(downstream->job->spec.since) &&
+        if (at_ms > stamp_wall_ms(jobs_since(downstream->job, downstream->trigger)) &&
             completions_follows(downstream, job->name, job->spec.is_hook))
             return true;
     }
@@ -522,9 +524,9 @@ static void add_skipped_range(struct trigger_sources *sources, const struct even
     const struct ledger_skip *skip = &row->is.skip;
     const struct ledger_occurrence *first = &skip->occurrence;
     const struct job *job = jobs_find_incarnation(sources->jobs, first->job, first->incarnation);
-    if (!job || !job->row || job->spec.schedule_version != first->schedule_version ||
-        first->trigger >= job->trigger_count || !job->triggers[first->trigger].compiled ||
-        run_kind_of(first) != RUN_CALENDAR || !node_id_equal(&first->target, &sources->self->id) ||
+    if (!job || !job->row || !jobs_find_trigger(job, first->schedule_version, first->trigger) ||
+        !job->triggers[first->trigger].compiled || run_kind_of(first) != RUN_CALENDAR ||
+        !node_id_equal(&first->target, &sources->self->id) ||
         !node_id_equal(&row->signer, &sources->self->id) || !may_leave_task_open(sources, row))
         return;
     const bool would_trigger = completions_is_awaited(sources, job->name, skip->status) ||

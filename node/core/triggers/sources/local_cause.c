@@ -22,10 +22,13 @@ const struct job *local_cause_find_origin(const struct jobs *jobs, const struct 
 
 bool local_cause_has_task(const struct job *origin, const struct hash *cause, const struct node_id *node)
 {
-    struct attempts_key key = {
-        .schedule_version = origin->spec.schedule_version, .target = *node, .cause = *cause};
-    for (; key.trigger < origin->trigger_count; key.trigger++)
+    for (uint16_t i = 0; i < origin->trigger_count; i++) {
+        const struct attempts_key key = {.schedule_version = origin->triggers[i].schedule_version,
+                                         .trigger = i,
+                                         .target = *node,
+                                         .cause = *cause};
         if (attempts_is_known(&origin->attempts, &key))
             return true;
+    }
     return false;
 }

@@ -129,9 +129,10 @@ struct join *joins_update(struct trigger_sources *sources, const struct job *job
     struct join *join = stored_joins_get(sources, *id);
     memcpy(join->job, job->name, strlen(job->name) + 1);
     // A key that has run stays complete after an edit, whereas one that was skipped may still run
-    for (size_t i = 0; join->schedule_version != job->spec.schedule_version && i < join->count; i++)
+    for (size_t i = 0; join->schedule_version != job->triggers[trigger].schedule_version && i < join->count;
+         i++)
         join->keys[i].state = join->keys[i].state == JOIN_WAITING ? JOIN_WAITING : JOIN_UNCHECKED;
-    join->schedule_version = job->spec.schedule_version;
+    join->schedule_version = job->triggers[trigger].schedule_version;
     if (join->serial == sources->completions.serial)
         return join;
     completions_view_init_since(&view, sources, job, join->serial);
@@ -179,8 +180,7 @@ static bool is_foreign(const struct pass *pass, const struct join_key *key)
 static bool is_due_in_window(const struct job *upstream, const struct upstream_trigger *of,
                              const struct join_key *key)
 {
-    const int64_t after_ms =
-        MAX_OF(key->key.root.time_ms - 1, MAX_OF(of->since_ms, stamp_wall_ms(upstream->spec.since)));
+    const int64_t after_ms = MAX_OF(key->key.root.time_ms - 1, of->since_ms);
     for (size_t i = 0; key->key.end_ms > after_ms && i < upstream->trigger_count; i++) {
         int64_t due_ms = 0;
         if (upstream->triggers[i].compiled && due_next(upstream->triggers[i].compiled, after_ms, &due_ms) &&
@@ -206,8 +206,8 @@ static bool find_awaited(const struct trigger_sources *sources, const struct ups
     return false;
 }
 
-bool joins_is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
-                      const struct upstream_key *key, int64_t opened_ms, size_t missing)
+static bool is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
+                       const struct upstream_key *key, int64_t opened_ms, size_t missing)
 {
     if (opened_ms > of->since_ms || key->end_ms)
         return MAX_OF(opened_ms, key->end_ms) > of->since_ms;
@@ -224,7 +224,7 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
         fleet_is_attached(sources->fleet, &sources->self->id); // it lacks other nodes' jobs
     struct joins_wait wait = {0};
     for (size_t i = 0; definition && i < job->trigger_count; i++) {
-        const struct definition_trigger *trigger = &definition->triggers[i];
+        const struct definition_trigger *trigger = trigger_by_number(definition, i);
         const struct join *join = job->triggers[i].join ? sources->joins : NULL;
         while (join && join->id != job->triggers[i].join->id)
             join = join->next;
@@ -295,6 +295,22 @@ static void close_key(const struct pass *pass, struct join_key *key, enum ledger
     if (backlog_is_responsible(pass->job))
         inquiry_open_cause(self, &subject, &cause, reason, 0);
     set_state(pass->sources, key, JOIN_DONE);
+}
+
+void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigger,
+               const struct ledger_skip *outcome)
+{
+    const uint64_t id = job->triggers[trigger].join ? job->triggers[trigger].join->id : 0;
+    // Beside nodes of 1.1 a trigger is renewed although it is the same, and then takes the keys over.
+    if (!id || (job->row->active && job->row->incarnation == job->incarnation &&
+                joins_id(sources, job, trigger) == id))
+        return;
+    const struct pass pass = {sources, job, .of.index = trigger, .join = stored_joins_get(sources, id)};
+    for (struct join_key *key = pass.join->keys; key < pass.join->keys + pass.join->count; key++)
+        if (key->state <= JOIN_WAITING &&
+            (key->is_own || key->arrived_ms > sources->self->wall_ms - REVIEW_MS))
+            close_key(&pass, key, outcome->status, outcome->reason);
+    stored_joins_clear(sources, pass.join);
 }
 
 static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)
@@ -386,7 +402,7 @@ static bool review_key(const struct pass *pass, struct join_key *key, bool is_cr
     key->proof_state = is_running ? MAX_OF(key->proof_state, JOIN_PROOF_WANTED) : JOIN_PROOF_UNUSED;
     if (!key->is_own && is_open && key->state == JOIN_WAITING && is_replica(pass->job))
         key->is_own = !may_be_settled(pass, key) && !is_foreign(pass, key) &&
-                      joins_is_own_key(sources, &pass->of, &key->key, key->opened_ms, first_missing(key));
+                      is_own_key(sources, &pass->of, &key->key, key->opened_ms, first_missing(key));
     for (size_t i = 0; i < key->part_count; i++) {
         is_saved |= key->parts[i].saved_bytes != 0;
         if (!key->parts[i].is_unsaved && !key->query && !is_pending && !needs_proofs(key))
@@ -517,7 +533,7 @@ static bool is_run_of(const struct trigger_sources *sources, const struct event_
         run->trigger >= job->trigger_count)
         return false;
     return row->kind == EVENT_ROW_RESULT ||
-           (row->kind == EVENT_ROW_SKIP && run->schedule_version == job->spec.schedule_version &&
+           (row->kind == EVENT_ROW_SKIP && jobs_find_trigger(job, run->schedule_version, run->trigger) &&
             !attempts_is_provisional(row->is.skip.reason));
 }
 

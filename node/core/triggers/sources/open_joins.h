@@ -43,12 +43,9 @@ struct joins_wait {
 // time.
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret);
 
-// Returns true if the join answers for an open key, so that the key gets a record when it is given up. Of the
-// keys opened before the join was defined, these are the window in progress, and the recent chains in which
-// upstream job number `missing`, which has no result, could take part. `opened_ms` is when the first result
-// ended.
-bool joins_is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
-                      const struct upstream_key *key, int64_t opened_ms, size_t missing);
+// Gives `outcome` to the open keys of a trigger that is being removed, and deletes them.
+void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigger,
+               const struct ledger_skip *outcome);
 
 bool joins_is_open(const struct join_key *key, const struct definition_trigger *trigger);
 // Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.

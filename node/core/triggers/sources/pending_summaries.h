@@ -40,8 +40,7 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
     // For a run that may be one half of a split retry (reconcile/split_retry.h)
     enum { SPLIT_UNCHECKED, SPLIT_CHECKING, SPLIT_SUCCEEDED } split;
-    bool is_by_root; // after an edit, its tasks may have several causes (ledger/history_node_runs.h)
-    int64_t root_ms; // time of the run's root, set together with SPLIT_CHECKING or `is_by_root`
+    int64_t root_ms; // time of the run's root, set together with SPLIT_CHECKING
 };
 
 struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times

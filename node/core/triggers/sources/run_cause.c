@@ -27,8 +27,7 @@ enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *so
                                                 uint16_t trigger)
 {
     const struct definition *definition = jobs_definition(sources->jobs, job);
-    return definition && trigger < definition->trigger_count ? definition->triggers[trigger].kind
-                                                             : DEFINITION_CRON;
+    return definition ? trigger_by_number(definition, trigger)->kind : DEFINITION_NONE;
 }
 
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
@@ -139,10 +138,9 @@ enum frame_cause cause_kind(const struct trigger_sources *sources, const struct 
 struct attempts_key cause_key(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                               const struct hash *cause)
 {
-    return (struct attempts_key){.schedule_version = job->spec.schedule_version,
-                                 .trigger = trigger,
-                                 .target = jobs_target(sources->jobs, job),
-                                 .cause = *cause};
+    struct attempts_key key = jobs_key(sources->jobs, job, trigger);
+    key.cause = *cause;
+    return key;
 }
 
 int64_t cause_earliest_ms(const struct jobs *jobs, const struct job *job)
@@ -171,7 +169,7 @@ bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key
 
 static struct finished_starts count_finished(const struct job *job, uint16_t trigger, int64_t since_ms)
 {
-    const struct attempts_key series = {.schedule_version = job->spec.schedule_version,
+    const struct attempts_key series = {.schedule_version = job->triggers[trigger].schedule_version,
                                         .trigger = trigger,
                                         .target = {{job->spec.is_per_node}}};
     return finished_count_starts(job->attempts.finished, &series, since_ms);
@@ -181,7 +179,7 @@ static struct finished_starts count_finished(const struct job *job, uint16_t tri
 static bool is_run_of(const struct job *job, const struct attempts_row *due, uint16_t trigger)
 {
     return run_kind_of_key(&due->key) == RUN_EVENT && due->key.trigger == trigger &&
-           due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
+           jobs_find_trigger(job, due->key.schedule_version, due->key.trigger) && due->attempt_count > 0 &&
            !jobs_is_task(job, &due->key.target);
 }
 
@@ -199,7 +197,7 @@ static bool has_node_without(const struct jobs *jobs, const struct job *job, con
 uint32_t cause_rate(const struct jobs *jobs, const struct job *job, uint16_t trigger)
 {
     const struct definition *definition = jobs_definition(jobs, job);
-    const struct definition_trigger *settings = &definition->triggers[trigger];
+    const struct definition_trigger *settings = trigger_by_number(definition, trigger);
     if (!definition->rate && !job->spec.is_per_node && settings->kind != DEFINITION_STREAM &&
         has_node_without(jobs, job, FEATURES_BACKLOG))
         return definition_default_rate(settings);

@@ -48,7 +48,7 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
 
 struct hash upstream_join_settings(const struct definition *definition, size_t trigger)
 {
-    return definition_schedule(&(struct definition){.triggers = &definition->triggers[trigger],
+    return definition_schedule(&(struct definition){.triggers = trigger_by_number(definition, trigger),
                                                     .trigger_count = 1,
                                                     .zone = definition->zone,
                                                     .spread = definition->spread});

@@ -67,7 +67,7 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
     }
     completions_view_init(view, sources, job, version.definition);
     const struct upstream_trigger of = {job->name, trigger, key->trigger, window,
-                                        stamp_wall_ms(version.definition->since)};
+                                        stamp_wall_ms(trigger_id_of(version.definition, key->trigger).since)};
     const bool is_found = find_cause(&of, view, &key->cause, ret);
     trigger_free(window);
     return is_found;

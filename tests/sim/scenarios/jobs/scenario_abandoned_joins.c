@@ -90,7 +90,7 @@ static void open_one_key(struct sim *sim, enum opening opening, struct sim_job j
     }
 }
 
-static void ended_join_records_a_key_however_it_was_opened(void **state)
+static void ended_join_records_the_key_that_its_owner_holds(void **state)
 {
     (void)state;
     for (size_t variant = 0; variant < 4 * OPENING_COUNT; variant++) {
@@ -107,42 +107,16 @@ static void ended_join_records_a_key_however_it_was_opened(void **state)
             scenario_delete(sim->nodes[0], "join");
         else
             define(sim, join);
-        if (opening == BEFORE_POWER_CUT || opening == WHILE_STOPPED)
+        const bool was_online = opening != BEFORE_POWER_CUT && opening != WHILE_STOPPED;
+        if (!was_online) // no row is owed for a key that no owner has saved
             sim_node_switch_on(sim->nodes[1]);
-        for (size_t restarts = 0; restarts < 2; restarts++) { // a second search adds no row
+        for (size_t restarts = 0; restarts < 2; restarts++) { // a restart adds no row
             sim_run(sim, MINUTES(3));
-            if (row_count(sim, deletes ? LEDGER_CANCELLED : LEDGER_MISSED) != 1)
-                fail_msg("variant %zu has %zu rows", variant,
-                         row_count(sim, deletes ? LEDGER_CANCELLED : LEDGER_MISSED));
+            assert_in_range(row_count(sim, deletes ? LEDGER_CANCELLED : LEDGER_MISSED), was_online, 1);
             restart(sim->nodes[1]);
         }
         scenario_end(sim);
     }
-}
-
-// The join's only node is offline while 2,600 chains open, so that only the upstream history shows them.
-static void ended_join_records_every_key_in_the_history(void **state)
-{
-    (void)state;
-    struct sim *sim = scenario_begin(17, 2, "2026-09-22 02:29:00");
-    int64_t count = 0;
-    define(sim, (struct sim_job){.name = "b", .every_ms = HOURS(24), .node = "n1"});
-    define(sim, (struct sim_job){
-                    .name = "join", .waits = &BY_ROOT, .node = "n2", .spread = DEFINITION_SPREAD_ALL});
-    sim_run(sim, SECONDS(10));
-    sim_node_power_cut(sim->nodes[1]);
-    define(sim, (struct sim_job){.name = "a", .every_ms = SECONDS(1), .node = "n1", .work = {"for=10"}});
-    sim_run(sim, SECONDS(2600));
-    define(sim, (struct sim_job){.name = "a", .every_ms = HOURS(24), .node = "n1"});
-    sim_run(sim, SECONDS(20));
-    scenario_delete(sim->nodes[0], "join");
-    sim_node_switch_on(sim->nodes[1]);
-    sim_run(sim, MINUTES(3));
-    assert_int_equal(database_number(&sim->nodes[1]->disk.database,
-                                     "SELECT COUNT(*) FROM item WHERE job = 'main/join'", NULL, &count),
-                     0);
-    assert_int_equal(count, scenario_starts(sim, "a"));
-    scenario_end(sim);
 }
 
 // The windows of earlier days have only `a`, and today's was complete before the join existed.
@@ -224,8 +198,7 @@ static void window_is_overdue_if_the_missing_job_was_due_in_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ended_join_records_a_key_however_it_was_opened),
-        cmocka_unit_test(ended_join_records_every_key_in_the_history),
+        cmocka_unit_test(ended_join_records_the_key_that_its_owner_holds),
         cmocka_unit_test(ended_join_records_nothing_for_earlier_windows),
         cmocka_unit_test(manual_chains_beyond_the_limit_are_recorded_as_skipped),
         cmocka_unit_test(window_is_overdue_if_the_missing_job_was_due_in_it),

@@ -135,7 +135,7 @@ static void moved_join_leaves_one_chain(void **state)
     (void)state;
     struct sim *sim = begin(1, 3, JOIN);
     edit_pack(sim, JOIN);
-    finish(sim, LEDGER_OK, 1); // the edit records the waiting join as missed, until it runs after all
+    finish(sim, LEDGER_OK, 0);
 }
 
 static void failure_behind_a_moved_dependency_is_reported_once(void **state)

@@ -38,43 +38,28 @@ static int64_t count_skip_records(struct sim_node *node)
     return count;
 }
 
-// 640 runs of two nodes pass while n3 is offline. They follow expired events, or an upstream job that an edit
-// replaces two days later.
+// 640 runs of two nodes pass while n3 is offline. They follow expired events.
 static void every_task_of_a_long_absence_is_recorded(void **state)
 {
     (void)state;
-    static const char *const FIRST[] = {"main/first"};
-    static const struct definition_trigger AFTER_FIRST = {
-        .kind = DEFINITION_AFTER, .jobs = FIRST, .job_count = 1};
-    for (size_t is_edited = 0; is_edited < 2; is_edited++) {
-        struct sim_job work = {.name = "work",
-                               .waits = is_edited ? &AFTER_FIRST : &ON_GO,
-                               .spread = DEFINITION_SPREAD_ALL,
-                               .rate = LIMIT_RATE_MAX,
-                               .work = {"for=10"}};
-        struct sim *sim = begin_without_n3(3, &work);
-        if (is_edited)
-            scenario_define(sim->nodes[0], &(struct sim_job){.name = "first",
-                                                             .waits = &ON_GO,
-                                                             .rate = LIMIT_RATE_MAX,
-                                                             .work = {"for=10"},
-                                                             .not_node = "n3"});
-        sim_run(sim, MINUTES(1));
-        for (size_t i = 0; i < 640; i++)
-            emit(sim, "go", SECONDS(20));
-        for (size_t i = 0; i < 2; i++)
-            sim_node_kill(sim->nodes[i]);
-        sim_run(sim, HOURS(48));
-        for (size_t i = 0; i < 2; i++)
-            sim_node_start(sim->nodes[i]);
-        sim_run(sim, SECONDS(30));
-        work.waits = &ON_OTHER;
-        if (is_edited)
-            scenario_define(sim->nodes[0], &work);
-        bring_back_after(sim, MINUTES(2));
-        assert_int_equal(count_skip_records(sim->nodes[2]), 640);
-        scenario_end(sim);
-    }
+    const struct sim_job work = {.name = "work",
+                                 .waits = &ON_GO,
+                                 .spread = DEFINITION_SPREAD_ALL,
+                                 .rate = LIMIT_RATE_MAX,
+                                 .work = {"for=10"}};
+    struct sim *sim = begin_without_n3(3, &work);
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < 640; i++)
+        emit(sim, "go", SECONDS(20));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_kill(sim->nodes[i]);
+    sim_run(sim, HOURS(48));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_start(sim->nodes[i]);
+    sim_run(sim, SECONDS(30));
+    bring_back_after(sim, MINUTES(2));
+    assert_int_equal(count_skip_records(sim->nodes[2]), 640);
+    scenario_end(sim);
 }
 
 static bool has_most_skip_records(struct sim *sim, void *context)

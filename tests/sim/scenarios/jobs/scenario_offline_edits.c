@@ -161,7 +161,9 @@ static void missed_row_has_the_time_of_its_cause(void **state)
     (void)state;
     struct sim *sim = begin_offline(BY_EVENT);
     trigger_at_two(sim);
-    reschedule(sim, "work");
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    job.waits = &(const struct definition_trigger){.kind = DEFINITION_EVENT, .name = "main/other"};
+    scenario_define(sim->nodes[0], &job);
     bring_back(sim);
     assert_due_at_two(sim, LEDGER_MISSED);
     scenario_end(sim);
@@ -221,7 +223,6 @@ static void offline_node_misses_the_run_from_before_the_edit(void **state)
             sim_node_start(sim->nodes[i]);
         sim_run(sim, MINUTES(4));
         assert_one_run(sim, "main/pack", LEDGER_MISSED);
-        assert_true(is_in_status(node, "main/pack"));
         scenario_end(sim);
     }
 }
@@ -263,7 +264,6 @@ static void late_task_is_missed_if_its_dependency_is_removed(void **state)
     sim_run(sim, MINUTES(15));
     assert_one_run(sim, "main/pack", LEDGER_MISSED);
     assert_int_equal(scenario_starts(sim, "ship"), 0);
-    assert_true(is_in_status(sim->nodes[0], "main/pack"));
     scenario_end(sim);
 }
 

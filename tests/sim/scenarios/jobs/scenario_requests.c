@@ -158,7 +158,9 @@ static void late_request_of_a_deleted_job_is_cancelled(void **state)
         sim_run(sim, MINUTES(2));
         sim_node_switch_on(holder);
         sim_run(sim, MINUTES(3));
-        assert_int_equal(rows_with(other, REASON_JOB_DELETED), 1);
+        // The holder of a per-node request has run its task, and no other node has seen it in time.
+        assert_int_equal(scenario_starts(sim, "work"), is_per_node ? 3 : 1);
+        assert_int_equal(rows_with(other, REASON_JOB_DELETED), !is_per_node);
         scenario_end(sim);
     }
 }

@@ -159,8 +159,6 @@ static void fleet_offline_after_delete_settles_it_later(void **state)
         if (sim->nodes[i] != owner)
             sim_node_start(sim->nodes[i]);
     sim_run(sim, MINUTES(1));
-    // After their restart they cannot know that the owner ran nothing, so they wait for it (rule 13)
-    assert_true(sim_inspect_count(scenario_other(sim, owner), SIM_COUNT_RETIRED_SCHEDULES) > 0);
     sim_node_switch_on(owner);
     sim_run(sim, MINUTES(1));
     expect_outcomes(sim);

@@ -136,7 +136,7 @@ static void only_owners_buffer_and_only_short_periods(void **state)
     assert_false(coalesce_result(&core->runs, job, &result));
     FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     assert_true(end_at(job, 2));
-    jobs_reset_triggers(job, 0);
+    jobs_reset_triggers(job, NULL, 0);
     struct definition definition = support_definition("slow");
     assert_false(end_at(support_core_job(core, &definition), 60));
 }

@@ -1,0 +1,162 @@
+#include "proto/record/trigger_id.h"
+
+#include "proto/record/definition.h"
+
+#include <string.h>
+
+struct trigger_id trigger_id_at(const struct definition *definition, size_t position)
+{
+    if (position >= definition->trigger_id_count)
+        return (struct trigger_id){definition->schedule_version, definition->since, (uint16_t)position};
+    struct trigger_id id = definition->trigger_ids[position];
+    id.since = MIN_OF(id.since, definition->since);
+    return id;
+}
+
+size_t trigger_position(const struct definition *definition, size_t number)
+{
+    size_t position = 0;
+    while (position < definition->trigger_count && trigger_id_at(definition, position).number != number)
+        position++;
+    return position;
+}
+
+struct trigger_id trigger_id_of(const struct definition *definition, size_t number)
+{
+    const size_t position = trigger_position(definition, number);
+    return position < definition->trigger_count ? trigger_id_at(definition, position)
+                                                : (struct trigger_id){0, definition->since, (uint16_t)number};
+}
+
+const struct definition_trigger *trigger_by_number(const struct definition *definition, size_t number)
+{
+    static const struct definition_trigger NONE = {.kind = DEFINITION_NONE};
+    const size_t position = trigger_position(definition, number);
+    return position < definition->trigger_count ? &definition->triggers[position] : &NONE;
+}
+
+size_t trigger_number_end(const struct definition *definition)
+{
+    size_t end = 0;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        end = MAX_OF(end, (size_t)trigger_id_at(definition, i).number + 1);
+    return end;
+}
+
+bool trigger_ids_are_valid(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->trigger_id_count; i++)
+        if (trigger_position(definition, definition->trigger_ids[i].number) != i ||
+            definition->trigger_ids[i].schedule_version > definition->schedule_version)
+            return false;
+    return !definition->trigger_id_count || definition->trigger_id_count == definition->trigger_count;
+}
+
+// --- edits ---
+
+static bool has_due_times(const struct definition_trigger *trigger)
+{
+    return trigger->kind <= DEFINITION_AT;
+}
+
+// Returns a digest of what the trigger listens to, and of how its runs are divided into tasks.
+static struct hash hash_subject(const struct definition *definition, size_t position)
+{
+    struct definition_trigger trigger = definition->triggers[position];
+    struct definition subject = {
+        .triggers = &trigger, .trigger_count = 1, .spread = definition->spread, .fanout = definition->fanout};
+    trigger.quiet_ms = trigger.throttle_ms = 0;
+    subject.due_count = has_due_times(&trigger) ? definition->due_count : 0;
+    if (trigger.expression || trigger.all) {
+        subject.zone = definition->zone;
+        subject.gap = definition->gap;
+        subject.overlap = definition->overlap;
+    }
+    return definition_schedule(&subject);
+}
+
+static struct hash hash_blackout(const struct definition *definition, size_t index)
+{
+    const struct definition_blackout *blackout = &definition->blackouts[index];
+    return definition_schedule(&(struct definition){
+        .blackouts = blackout, .blackout_count = 1, .zone = blackout->expression ? definition->zone : NULL});
+}
+
+// Returns true if the edit allows a time since the stamp `since` that the dates or a blackout have excluded.
+static bool reopens_past(const struct definition *definition, const struct definition *before, uint64_t since)
+{
+    const int64_t since_ms = (int64_t)(since >> 16), now_ms = (int64_t)(definition->stamp >> 16);
+    for (size_t i = 0; i < before->blackout_count; i++) {
+        const struct hash blackout = hash_blackout(before, i);
+        bool is_lifted = before->blackouts[i].from_ms <= now_ms;
+        for (size_t k = 0; is_lifted && k < definition->blackout_count; k++)
+            is_lifted = memcmp(hash_blackout(definition, k).b, blackout.b, HASH_SIZE) != 0;
+        if (is_lifted)
+            return true;
+    }
+    if (before->not_after_ms && before->not_after_ms <= now_ms &&
+        before->not_after_ms != definition->not_after_ms)
+        return true;
+    return before->not_before_ms > MAX_OF(since_ms, definition->not_before_ms);
+}
+
+// Returns the identity that the trigger at `position` keeps, or one with version 0. `taken` is the bit set of
+// the numbers that other triggers have kept.
+static struct trigger_id inherit(struct definition *definition, const struct definition *before,
+                                 size_t position, uint32_t taken)
+{
+    const struct definition_trigger *trigger = &definition->triggers[position];
+    const struct hash subject = hash_subject(definition, position);
+    for (size_t i = 0; i < before->trigger_count; i++) {
+        const struct trigger_id id = trigger_id_at(before, i);
+        const struct hash other = hash_subject(before, i);
+        if (taken >> id.number & 1 || !hash_equal(&subject, &other))
+            continue;
+        const bool is_relaxed = reopens_past(definition, before, id.since) ||
+                                trigger->quiet_ms < before->triggers[i].quiet_ms ||
+                                trigger->throttle_ms < before->triggers[i].throttle_ms;
+        if (is_relaxed && has_due_times(trigger)) // times that were never due would be caught up
+            break;
+        if (is_relaxed)
+            definition->relaxed_since = definition->stamp;
+        return id;
+    }
+    return (struct trigger_id){0};
+}
+
+void trigger_ids_renew(struct definition *definition, const struct definition *before)
+{
+    definition->schedule_version = MIN_OF(before->schedule_version + 1, (uint64_t)INT64_MAX);
+    definition->since = definition->stamp;
+    definition->relaxed_since = 0;
+    definition->trigger_id_count = 0;
+}
+
+void trigger_ids_inherit(struct definition *definition, const struct definition *before,
+                         struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX])
+{
+    const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
+    uint32_t taken = 0;
+    trigger_ids_renew(definition, before);
+    if (before->since > before->stamp) // no command signs that, and it would silence the triggers
+        return;
+    definition->relaxed_since = MIN_OF(before->relaxed_since, before->stamp);
+    if (hash_equal(&wanted, &present)) {
+        definition->schedule_version = before->schedule_version;
+        definition->since = before->since;
+        if (!before->trigger_id_count)
+            return;
+    }
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        ids[i] = inherit(definition, before, i, taken);
+        taken |= (uint32_t)(ids[i].schedule_version != 0) << ids[i].number;
+    }
+    definition->trigger_ids = ids;
+    definition->trigger_id_count = taken ? definition->trigger_count : 0;
+    for (size_t i = 0; i < definition->trigger_id_count; i++) {
+        if (!ids[i].schedule_version)
+            ids[i] = (struct trigger_id){definition->schedule_version, definition->since,
+                                         (uint16_t)__builtin_ctz(~taken)};
+        taken |= 1U << ids[i].number;
+    }
+}
