@@ -1,5 +1,6 @@
 #include "node/calendar/due_times.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -169,6 +170,7 @@ static void set_bounds(const struct definition *definition, uint64_t since, stru
 int due_open(const struct definition *definition, size_t trigger, const struct zone *zone, struct due **ret,
              struct trigger_error *ret_error)
 {
+    assert(trigger < definition->trigger_count);
     const struct definition_trigger *source = &definition->triggers[trigger];
     if (!due_has_calendar(source))
         return DUE_NO_CALENDAR;

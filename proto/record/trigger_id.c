@@ -100,6 +100,15 @@ static bool reopens_past(const struct definition *definition, const struct defin
     return before->not_before_ms > MAX_OF(since_ms, definition->not_before_ms);
 }
 
+// Returns true if the edit's dates exclude a time since the stamp `since` that the former ones have allowed.
+static bool cuts_past(const struct definition *definition, const struct definition *before, uint64_t since)
+{
+    if (definition->not_after_ms && definition->not_after_ms <= (int64_t)(definition->stamp >> 16) &&
+        definition->not_after_ms != before->not_after_ms)
+        return true;
+    return definition->not_before_ms > MAX_OF((int64_t)(since >> 16), before->not_before_ms);
+}
+
 // Returns the identity that the trigger at `position` keeps, or one with version 0. `taken` is the bit set of
 // the numbers that other triggers have kept.
 static struct trigger_id inherit(struct definition *definition, const struct definition *before,
@@ -115,7 +124,8 @@ static struct trigger_id inherit(struct definition *definition, const struct def
         const bool is_relaxed = reopens_past(definition, before, id.since) ||
                                 trigger->quiet_ms < before->triggers[i].quiet_ms ||
                                 trigger->throttle_ms < before->triggers[i].throttle_ms;
-        if (is_relaxed && has_due_times(trigger)) // times that were never due would be caught up
+        // Times that were never due would be caught up, or those that wait would vanish without a record.
+        if (has_due_times(trigger) && (is_relaxed || cuts_past(definition, before, id.since)))
             break;
         if (is_relaxed)
             definition->relaxed_since = definition->stamp;

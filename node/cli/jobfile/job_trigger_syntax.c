@@ -57,7 +57,8 @@ bool job_trigger_has_chosen_anchor(const struct definition *definition,
                                    const struct definition_trigger *trigger)
 {
     int64_t read_ms = trigger->anchor_ms + phase_ms(definition, trigger->period_ms);
-    int64_t until_signed_ms = stamp_wall_ms(definition->since) - read_ms;
+    const uint64_t since = trigger_id_at(definition, (size_t)(trigger - definition->triggers)).since;
+    int64_t until_signed_ms = stamp_wall_ms(since) - read_ms;
     return !trigger->from_end && read_ms % 1000 == 0 && until_signed_ms >= 0 && until_signed_ms < SIGNING_MS;
 }
 

@@ -282,7 +282,7 @@ static struct reason explain_absence(const struct api *api, const struct job *jo
         return copy_of(problem ? problem : REASON_CONST(WHY_NOT_DUE));
     if (why->due_ms > api->self->wall_ms)
         return reason_make(REASON_WHY_IN_FUTURE, suspension_of(job).packed);
-    if (why->due_ms <= stamp_wall_ms(jobs_since(job, why->trigger)))
+    if (why->due_ms <= stamp_wall_ms(jobs_first_since(job)))
         return reason_make(REASON_WHY_BEFORE_SCHEDULE);
     return job->suspension ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
 }
@@ -503,7 +503,7 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
     for (size_t i = 0; job && i < job->trigger_count; i++)
         is_repeated_time |= fill_in_until_ms(api->ingest->schedule, &job->triggers[i]) != 0;
     if (job && !is_repeated_time && why.before_ms > recorded_ms &&
-        why.before_ms > stamp_wall_ms(job->spec.since))
+        why.before_ms > stamp_wall_ms(jobs_first_since(job)))
         return why.before_ms;
     return due ? history_time_ms(due) : api->self->wall_ms;
 }

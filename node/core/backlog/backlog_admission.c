@@ -36,7 +36,7 @@ struct pass { // one examination of one lane
     struct backlog_lane *lane;
     struct trigger_state *state; // NULL unless the lane is paced, and belongs to the job's current schedule
     int64_t counted_ms;          // the trigger's drops up to this Unix time have their record
-    int64_t relaxed_ms;          // causes up to this Unix time were decided under stricter limits
+    uint64_t relaxed_since;      // causes before this stamp arose under stricter limits
     int64_t throttle_ms,
         started_ms; // the trigger's throttle, and the time of the last cause that started a run
 };
@@ -264,6 +264,25 @@ static bool is_throttled(const struct pass *pass, const struct backlog_row *row)
            stamp_wall_ms(row->stamp) - pass->throttle_ms < pass->started_ms;
 }
 
+// Applies the throttle, blackouts and dates of the version under which the cause arose. Returns true if they
+// exclude it. If that version is unknown, they exclude every cause that the trigger has passed.
+static bool skip_by_former_limits(const struct pass *pass, const struct backlog_row *row)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const int64_t at_ms = stamp_wall_ms(row->stamp);
+    if (!run_version_init_at(&version, pass->schedule->jobs, pass->job, at_ms) ||
+        stamp_wall_ms(version.definition->stamp) > at_ms)
+        return at_ms <= pass->counted_ms || at_ms < pass->started_ms;
+    const uint64_t throttle_ms = trigger_by_number(version.definition, row->key.trigger)->throttle_ms;
+    const struct reason throttled = reason_make(REASON_EVENT_THROTTLED, throttle_ms);
+    const char *reason = blackout_reason_in(pass->schedule->self, version.definition, at_ms);
+    if (!reason && throttle_ms && at_ms - (int64_t)throttle_ms < pass->started_ms)
+        reason = throttled.packed;
+    if (reason && at_ms > pass->counted_ms)
+        (void)close_row(pass, row, LEDGER_SKIPPED, reason);
+    return reason != NULL;
+}
+
 // Returns true if the row's run may have happened and have been deleted from the history. The record of a run
 // stays for as long as its event or request is valid.
 static bool may_be_pruned(const struct pass *pass, const struct backlog_item *item)
@@ -300,7 +319,7 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
     if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
         (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);
-    if ((at_ms <= pass->relaxed_ms && !source->is_durable) ||
+    if ((row->stamp < pass->relaxed_since && skip_by_former_limits(pass, row)) ||
         (pass->state && blackout_skip_check(schedule, job, pass->state->trigger, at_ms)))
         return leaves(BACKLOG_DROPPED);
     if (is_throttled(pass, row))
@@ -379,11 +398,9 @@ static struct pass begin_pass(struct schedule *schedule, struct job *job, struct
     lane->budget = rate_budget(&pass, definition);
     pass.counted_ms = dropped_until_ms(pass.state);
     pass.throttle_ms = (int64_t)trigger_by_number(definition, key->trigger)->throttle_ms;
-    pass.started_ms = pass.throttle_ms ? cause_last_started_ms(schedule->sources, job, key->trigger) : 0;
-    if (definition->relaxed_since)
-        pass.relaxed_ms =
-            MIN_OF(stamp_wall_ms(definition->relaxed_since),
-                   MAX_OF(pass.counted_ms, cause_last_started_ms(schedule->sources, job, key->trigger) - 1));
+    pass.relaxed_since = source_of(schedule, &lane->edge)->is_durable ? 0 : definition->relaxed_since;
+    if (pass.throttle_ms || pass.relaxed_since)
+        pass.started_ms = cause_last_started_ms(schedule->sources, job, key->trigger);
     return pass;
 }
 
@@ -524,7 +541,6 @@ void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t r
                                                      : stamp_wall_ms(lane->head[lane->count - 1].row.stamp));
             range->count += lane->count + lane->tail_count;
         }
-
         backlog_drop_lane(&schedule->backlogs, job, lane);
     }
     for (size_t i = 0; backlog_is_responsible(job) && i < job->trigger_count; i++)

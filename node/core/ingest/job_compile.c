@@ -322,13 +322,12 @@ static uint32_t find_kept(const struct ingest *ingest, const struct job *job, st
     return kept;
 }
 
-// Returns the stamp up to which this node has followed the job's new schedule before, or 0. A concurrent edit
-// or a revocation can undo the edit or deletion that ended a schedule. Its past must not be caught up then.
-static uint64_t followed_until(const struct ingest *ingest, const struct job *job,
-                               const struct definition *definition)
+// Returns the stamp up to which this node has followed a trigger of that version before, or 0. A concurrent
+// edit or a revocation can undo the edit or deletion that removed it. Its past must not be caught up then.
+static uint64_t followed_until(const struct ingest *ingest, const struct job *job, uint64_t schedule_version)
 {
     const struct table_record *active = job->row->active;
-    bool is_back = definition->schedule_version < job->spec.schedule_version;
+    bool is_back = schedule_version < job->spec.schedule_version;
     uint64_t deleted = 0;
     for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));) {
         is_back |= record != active && record->schedule_tag == active->schedule_tag;
@@ -378,7 +377,11 @@ static void skip_voided(struct ingest *ingest, struct job *job, const struct tri
 static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition,
                            uint32_t kept)
 {
-    const uint64_t followed = followed_until(ingest, job, definition);
+    uint64_t followed[LIMIT_TRIGGER_COUNT_MAX] = {0};
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct trigger_id id = trigger_id_at(definition, i);
+        followed[id.number] = followed_until(ingest, job, id.schedule_version);
+    }
     OWN(job, spec).schedule_version = definition->schedule_version;
     OWN(job, spec).schedule_tag = job->row->active->schedule_tag;
     OWN(job, spec).signed_since = definition->since;
@@ -388,8 +391,8 @@ static void begin_schedule(struct ingest *ingest, struct job *job, const struct 
         if (kept >> i & 1)
             continue;
         start_cursor(ingest, job, &job->triggers[i]);
-        if (ingest->self->is_ready && followed > jobs_since(job, i))
-            pass_over(ingest, job, &job->triggers[i], followed);
+        if (ingest->self->is_ready && followed[i] > jobs_since(job, i))
+            pass_over(ingest, job, &job->triggers[i], followed[i]);
     }
 }
 

@@ -1,8 +1,11 @@
 #include "node/core/job/blackout_state.h"
 
 #include "node/calendar/due_times.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "node/core/state/time_zones.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -44,6 +47,19 @@ const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_
 {
     const struct blackout *blackout = trigger < job->trigger_count ? job->triggers[trigger].blackout : NULL;
     return blackout ? due_limit(blackout->limits, at_ms) : NULL;
+}
+
+const char *blackout_reason_in(struct self *self, const struct definition *definition, int64_t at_ms)
+{
+    const struct zone *zone =
+        due_needs_zone(definition) ? zones_find(self, definition->zone, &(const char *){0}) : zone_utc();
+    struct due *limits;
+    if (!zone || due_open_limits(definition, zone, &limits, &(struct trigger_error){0}))
+        return NULL;
+    self->effort.calendar_steps += due_compile_steps(definition);
+    const char *reason = due_limit(limits, at_ms);
+    due_free(limits);
+    return reason;
 }
 
 int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms)

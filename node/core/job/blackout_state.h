@@ -13,6 +13,7 @@
 
 struct definition;
 struct job;
+struct self;
 struct trigger_state;
 struct trigger_error;
 struct zone;
@@ -34,6 +35,9 @@ void blackout_free(struct blackout *blackout); // accepts NULL
 
 // Returns the reason why the trigger may not start a run at `at_ms`, or NULL if it may.
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms);
+// The same for any version of a job, whose blackouts it compiles. Returns NULL if its time zone is not
+// loaded.
+const char *blackout_reason_in(struct self *self, const struct definition *definition, int64_t at_ms);
 // Like due_blackout_end_ms(), for a non-calendar trigger.
 int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms);
 // Returns a reason that says when the blackout at `at_ms` ends, or an empty reason if there is no blackout.

@@ -119,6 +119,14 @@ uint64_t jobs_since(const struct job *job, size_t trigger)
                                         : job->spec.since;
 }
 
+uint64_t jobs_first_since(const struct job *job)
+{
+    uint64_t since = job->spec.since;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        since = MIN_OF(since, job->triggers[i].signed_since);
+    return since;
+}
+
 struct attempts_key jobs_key(const struct jobs *jobs, const struct job *job, uint16_t trigger)
 {
     return (struct attempts_key){.schedule_version = trigger < job->trigger_count

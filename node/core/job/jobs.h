@@ -557,6 +557,7 @@ void jobs_reset_triggers(struct job *job, const struct definition *definition, u
 struct trigger_state *jobs_find_trigger(const struct job *job, uint64_t schedule_version, uint16_t trigger);
 // Returns the stamp after which due times and causes fire the trigger with this number.
 uint64_t jobs_since(const struct job *job, size_t trigger);
+uint64_t jobs_first_since(const struct job *job); // the same for the oldest trigger
 // Returns the key that this node's runs of the trigger have, without a due time or cause.
 struct attempts_key jobs_key(const struct jobs *jobs, const struct job *job, uint16_t trigger);
 

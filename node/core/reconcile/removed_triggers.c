@@ -62,6 +62,8 @@ static struct trigger_removal find_removal(const struct jobs *jobs, const struct
 
 static void open_gap(struct self *self, struct ledger_occurrence trigger, int64_t after_ms, uint64_t delay_ms)
 {
+    if (!trigger.schedule_version) // a vacant number
+        return;
     trigger.due_ms = 0;
     struct gap *gap = inquiry_open(self, INQUIRY_REMOVED, &trigger, delay_ms, sizeof *gap)->detail;
     gap->after_ms = MAX_OF(gap->after_ms, after_ms);

@@ -65,11 +65,16 @@ bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, 
     const struct event_set *set = &jobs->self->events;
     const struct definition *definition = jobs_definition(jobs, job);
     const struct definition_trigger *trigger = trigger_by_number(definition, index);
-    for (size_t i = set->count; trigger->quiet_ms && set->items[--i] != event;) {
+    CLEANUP(run_version_deinit) struct run_version former = {0};
+    uint64_t quiet_ms = trigger->quiet_ms;
+    if (event->stamp < definition->relaxed_since &&
+        run_version_init_at(&former, jobs, job, stamp_wall_ms(event->stamp)))
+        quiet_ms = MAX_OF(quiet_ms, trigger_by_number(former.definition, index)->quiet_ms);
+    for (size_t i = set->count; quiet_ms && set->items[--i] != event;) {
         const struct event_set_item *later = set->items[i];
         const int64_t at_ms = stamp_wall_ms(later->stamp);
-        if (at_ms - stamp_wall_ms(event->stamp) <= (int64_t)trigger->quiet_ms &&
-            later->expires_ms > valid_ms && event_trigger_matches(jobs->self, definition, trigger, later) &&
+        if (at_ms - stamp_wall_ms(event->stamp) <= (int64_t)quiet_ms && later->expires_ms > valid_ms &&
+            event_trigger_matches(jobs->self, definition, trigger, later) &&
             !blackout_reason(job, index, at_ms))
             return true;
     }

@@ -1,10 +1,13 @@
 # test_edits.py - changing and removing a job while its runs are in progress, and what the commands say about them.
 import os
+import pathlib
 import time
 
 import fleet
 import fleet_case
 import history
+import released
+import suite
 
 LATER = ("--at", "in 5h")
 
@@ -32,6 +35,30 @@ class Edits(fleet_case.FleetCase):
         [row] = two.runs("deploy")
         self.assertEqual(row["outcome"], "ok")
         self.assertLessEqual(history.ms_of(row["triggered"]), emitted_ms)
+
+    @suite.slow
+    @released.may_join
+    def test_triggers_are_kept_once_the_old_node_is_upgraded(self):
+        one = self.fleet.first_node()
+        old = self.fleet.join("antique", one, binary=released.binary("1.1.0"))
+        witness = pathlib.Path(self.fleet.path("witness"))
+        one.add("deploy", "--event", "go", "--node", "antique", "--shell", f"echo ran >> {witness}")
+        self.assertIn("antique", one.run("set", "deploy", "--event", "go", *LATER).stderr)
+        fleet.wait_until(lambda: " at: " in old.run("export").stdout, 20, "the edit has reached the old node")
+        one.run("emit", "go")
+        fleet.wait_until(lambda: one.ended("deploy", "ok"), 30, "the old node has run the edited job")
+        old.stop()
+        old.binary = fleet.BINARY
+        old.start()
+        fleet.wait_until(lambda: len({each["version"] for each in one.ask("members")}) == 1, 30, "the upgrade is known")
+        old.stop()
+        one.run("emit", "go")
+        one.stop()
+        one.start()  # it must remember what the offline node supports
+        one.run("set", "deploy", "--unset", "at")
+        old.start()
+        fleet.wait_until(lambda: len(one.ended("deploy", "ok")) == 2, 60, "the waiting event has run")
+        self.assertEqual(witness.read_text().split(), ["ran"] * 2)
 
     def check_retry_keeps_its_command(self):
         mark = self.fleet.path("failed-once")

@@ -134,6 +134,7 @@ static void begin_fault(struct burst_world *world)
     world->history.span.from_ms = now_ms(world);
     if (fault == BURST_EDIT) {
         world->job.work[0] = "edited";
+        world->job.has_idle_trigger = true;
         const struct sim_record record = sim_job_define(sim, &world->job);
         world->edited_id = record.id.hash;
         burst_submit(world, record);

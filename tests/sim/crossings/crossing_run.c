@@ -123,12 +123,14 @@ static void choose_down_node(struct crossing_world *world, const struct disturba
                                    : pick_bit(world->sim, world->history.jobs[disturbance->job].nodes);
 }
 
-// Changes the command. Half of the edits also make a new version of the schedule, with the same due times.
+// Changes the command. Half of the edits also move the trigger, with the same due times.
 static void edit(struct crossing_world *world, size_t job)
 {
     struct crossing_definition *definition = &world->definitions[job];
     definition->job.work[0] = "edited";
-    if (sim_chance(world->sim, 500))
+    definition->job.has_idle_trigger = sim_chance(world->sim, 500);
+    if (definition->job.has_idle_trigger &&
+        now_ms(world) % 2) // an earlier start makes a calendar trigger new
         definition->job.not_before_ms = MAX_OF(definition->job.not_before_ms, START_WALL_MS) - 1;
     const struct sim_record record = sim_job_define(world->sim, &definition->job);
     definition->edited_id = record.id.hash;

@@ -198,19 +198,6 @@ static void apply_pause(const struct crossing_history *history, struct model_tas
               "the job was paused");
 }
 
-// An edit costs no run, unless it races with the upstream result: a change of the triggers does not fire for
-// earlier results, and the node may not have claimed the run yet. The retry of a file's run has the same
-// race.
-static void apply_edit(const struct crossing_history *history, struct model_task task,
-                       struct model_expectation *expectation)
-{
-    const struct crossing_job *job = &history->jobs[task.job];
-    const struct crossing_span edit = {job->edited_ms - MODEL_RACE_MS, job->edited_ms + MODEL_RACE_MS};
-    if ((job->parents || (job->trigger == ON_FILE && model_progress_of(history, task).failure_count)) &&
-        overlaps(edit, expectation->due_ms, expectation->due_ms))
-        limit(expectation, MODEL_EXPECTED, "the job was edited as the run became due");
-}
-
 static int64_t next_firing_ms(const struct crossing_job *job, struct model_task task)
 {
     return task.round + 1 < CROSSING_ROUND_COUNT ? job->fired_ms[task.round + 1] : CROSSING_NEVER;
@@ -357,7 +344,6 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     if (job->trigger == ON_FILE && !surely_contains(job->pause, expectation.due_ms))
         apply_busy(history, task, &expectation);
     apply_pause(history, task, &expectation);
-    apply_edit(history, task, &expectation);
     apply_busy(history, task, &expectation);
     apply_outage(history, task, &expectation);
     apply_expiry(history, task, &expectation);

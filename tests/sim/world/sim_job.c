@@ -167,7 +167,7 @@ static void begin_version(struct sim *sim, const struct sim_name *name)
 // --- signing ---
 
 struct shape { // storage that a definition points into
-    struct definition_trigger trigger;
+    struct definition_trigger trigger, pair[2];
     struct definition_blackout blackout;
     char blackout_start[32];
     const char *argv[1 + SIM_JOB_WORD_MAX];
@@ -308,12 +308,22 @@ static bool has_trigger_ids(const struct sim *sim)
     return true;
 }
 
+static void add_idle_trigger(struct definition *definition, struct shape *shape)
+{
+    shape->pair[0] = (struct definition_trigger){.kind = DEFINITION_EVENT, .name = "main/idle"};
+    shape->pair[1] = shape->trigger;
+    definition->triggers = shape->pair;
+    definition->trigger_count++;
+}
+
 struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
 {
     struct sim_name *name = find_or_add(sim, job->name);
     struct sim_record record = {0};
     struct shape shape;
     struct definition definition = definition_of(job, &shape);
+    if (job->has_idle_trigger)
+        add_idle_trigger(&definition, &shape);
     struct hash schedule = definition_schedule(&definition);
     bool is_new = !name->incarnation || name->is_deleted;
     bool is_new_schedule = is_new || !hash_equal(&schedule, &name->schedule);

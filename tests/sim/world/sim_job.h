@@ -28,6 +28,7 @@ struct sim_job {
     int64_t anchor_ms;
     const struct definition_trigger *waits; // event trigger, instead of a schedule
     size_t more_wait_count;                 // further triggers in the array `waits`
+    bool has_idle_trigger;                  // puts a trigger that never fires in front of the only other
     const int64_t *due_ms;                  // for cron: all due times during the scenario, ascending
     size_t due_count;
     const char *zone;                   // NULL for UTC

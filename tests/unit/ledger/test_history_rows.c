@@ -550,25 +550,24 @@ static struct node_id *expect_no_node(const void *context, const struct history_
     return NULL;
 }
 
-// Two nodes have a task with the same cause under different trigger numbers.
-static void tasks_form_one_run_if_an_edit_moved_their_trigger(void **state)
+// Two nodes have a task with the same cause.
+static void tasks_form_one_run_only_with_the_same_trigger(void **state)
 {
     (void)state;
-    for (uint64_t edits = 0; edits < 2; edits++) {
+    for (unsigned is_same = 0; is_same < 2; is_same++) {
         struct history history = {0};
         for (uint16_t i = 0; i < 2; i++) {
             struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = i ? bert : anna};
             row.is.result = (struct ledger_result){
                 .occurrence = occurrence_at(0), .attempt = 1, .status = LEDGER_OK, .reason = "", .count = 1};
-            row.is.result.occurrence.schedule_version += i * edits;
-            row.is.result.occurrence.trigger = i;
+            row.is.result.occurrence.trigger = is_same ? 1 : i;
             row.is.result.occurrence.target = row.signer;
             row.is.result.occurrence.cause.b[0] = 1;
             history_row(&history, &row, &row.signer);
         }
         history_group_nodes(&history, &(struct history_nodes){NULL, know_no_trigger, is_always_per_node,
-                                                              expect_no_node, NULL, is_always_per_node});
-        assert_int_equal(history.items[0].task_count, edits ? 2 : 0);
+                                                              expect_no_node, NULL});
+        assert_int_equal(history.items[0].task_count, is_same ? 2 : 0);
         history_deinit(&history);
     }
 }
@@ -596,7 +595,7 @@ int main(void)
         cmocka_unit_test(skip_before_schedule_start_is_not_merged),
         cmocka_unit_test(history_status_matches_the_attempt_table),
         cmocka_unit_test(manual_run_keeps_the_time_of_its_first_claim),
-        cmocka_unit_test(tasks_form_one_run_if_an_edit_moved_their_trigger),
+        cmocka_unit_test(tasks_form_one_run_only_with_the_same_trigger),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -197,7 +197,7 @@ static bool find_awaited(const struct trigger_sources *sources, const struct ups
     for (size_t i = 0; i < of->trigger->job_count; i++) {
         const struct job *upstream = has_part(key, i) ? NULL : jobs_find(sources->jobs, of->trigger->jobs[i]);
         if (upstream &&
-            ((key->is_scheduled && stored_joins_time_ms(key) > stamp_wall_ms(upstream->spec.since)) ||
+            ((key->is_scheduled && stored_joins_time_ms(key) > stamp_wall_ms(jobs_first_since(upstream))) ||
              is_due_in_window(upstream, of, key))) {
             *ret_index = (uint8_t)i;
             return true;
@@ -213,7 +213,7 @@ static bool is_own_key(const struct trigger_sources *sources, const struct upstr
         return MAX_OF(opened_ms, key->end_ms) > of->since_ms;
     const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[missing]);
     return opened_ms > of->since_ms - JOINS_ADOPT_MS && upstream &&
-           opened_ms > stamp_wall_ms(upstream->spec.since);
+           opened_ms > stamp_wall_ms(jobs_first_since(upstream));
 }
 
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret)

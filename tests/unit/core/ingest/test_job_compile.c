@@ -94,7 +94,6 @@ static void new_schedule_starts_at_its_signing_time(void **state)
     edited.since = edited.stamp = stamp_of_wall_ms(SUPPORT_WALL_MS + 30000);
     (void)define(&edited);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 30000);
-    // The old schedule is retired so that its missed runs get handled
 }
 
 static void future_signing_time_does_not_delay_the_schedule(void **state)

@@ -221,7 +221,7 @@ static void skips_are_recorded_up_to_the_end_of_the_schedule(void **state)
     struct job *job = any_job();
     pause(job);
     support_core_advance(core, 5 * MINUTE_MS);
-    suspension_end(&core->schedule, job, SUPPORT_WALL_MS + 3 * MINUTE_MS);
+    suspension_end(&core->schedule, job, SUPPORT_WALL_MS + 3 * MINUTE_MS, UINT32_MAX);
     assert_skip_range(LEDGER_SKIPPED, 1, 3);
     assert_null(job->suspension);
 }

@@ -204,6 +204,39 @@ static void verified_event_starts_its_job_once(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
+// The edit removes trigger 0, keeps trigger 1 in its place, and adds trigger 2.
+static void kept_trigger_starts_an_earlier_event_once(void **state)
+{
+    struct support_runner *runner = *state;
+    const struct definition_trigger triggers[] = {LISTENS, LISTENS};
+    struct definition definition = support_runner_definition(runner, "deploy", "true");
+    definition.triggers = triggers;
+    definition.trigger_count = 2;
+    struct frame_start start = support_attack_define(runner, &definition);
+    struct event_record first = deploy_event("deploy"), second = deploy_event("deploy");
+    start.due_ms = 0;
+    start.cause = FRAME_EVENT;
+    start.trigger = 1;
+    start.cause_record = send_event(runner, &runner->alice, &first);
+    support_attack_started(runner, &start);
+
+    const struct trigger_id ids[] = {{definition.schedule_version, definition.since, 1},
+                                     {definition.schedule_version + 1, second.stamp + 1, 2}};
+    definition.version++;
+    definition.schedule_version++;
+    definition.stamp = definition.since = ids[1].since;
+    definition.trigger_ids = ids;
+    definition.trigger_id_count = 2;
+    start.definition = support_attack_define(runner, &definition).definition;
+    support_attack_denied(runner, &start, 5, "has already started");
+    start.cause_record = send_event(runner, &runner->alice, &second);
+    support_attack_started(runner, &start);
+    start.trigger = 2;
+    support_attack_denied(runner, &start, 4, "before this schedule began");
+    start.trigger = 0;
+    support_attack_denied(runner, &start, 4, "no trigger");
+}
+
 static void unknown_event_is_requested_and_starts_nothing(void **state)
 {
     struct support_runner *runner = *state;
@@ -563,6 +596,7 @@ int main(int argc, char **argv)
         TEST(boot_job_starts_once_per_boot),
         TEST(boot_job_is_denied_before_its_delay),
         TEST(verified_event_starts_its_job_once),
+        TEST(kept_trigger_starts_an_earlier_event_once),
         TEST(payload_must_match_its_signed_hash),
         TEST(unknown_event_is_requested_and_starts_nothing),
         TEST(event_with_wrong_name_or_time_is_denied),
