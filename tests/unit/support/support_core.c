@@ -353,7 +353,6 @@ static void compile(struct trigger_state *slot, const struct definition *definit
 {
     const struct definition_trigger *of = &definition->triggers[trigger];
     struct trigger_error error;
-    FORCE(slot->trigger) = (uint16_t)trigger;
     FORCE(slot->cursor.decided_ms) = FORCE(slot->cursor.written_ms) = stamp_wall_ms(definition->since);
     FORCE(slot->end_period_ms) = of->from_end ? (int64_t)of->period_ms : 0;
     if (of->kind == DEFINITION_EVERY && of->period_ms < COALESCE_PERIOD_MS)
@@ -375,7 +374,6 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     support_core_add_record(core, record);
     name_join_job(made.namespace_name, made.name, name);
     struct job *job = jobs_get(&core->jobs, name);
-    jobs_reset_triggers(job, NULL, 0);
     FORCE(job->incarnation) = made.incarnation;
     FORCE(job->row) = jobs_row(&core->jobs, name);
     FORCE(job->spec.definition_id) = id;
@@ -387,8 +385,7 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     FORCE(job->spec.fanout_kind) = (uint8_t)made.fanout.kind;
     FORCE(job->spec.runs_anywhere) = !definition_chooses_nodes(&made);
     FORCE(job->spec.zone_tag) = jobs_zone_tag(&made);
-    FORCE(job->trigger_count) = (uint32_t)made.trigger_count;
-    FORCE(job->triggers) = base_alloc(job->trigger_count, sizeof *job->triggers);
+    jobs_reset_triggers(job, &made, 0);
     for (size_t i = 0; i < job->trigger_count; i++) {
         compile(&job->triggers[i], &made, i);
         FORCE(job->spec.needs_clock) |= due_needs_clock(&made.triggers[i]);

@@ -73,7 +73,7 @@ static void time_without_records_is_explained_by_schedule(void **state)
     assert_int_equal(reply->after_ms, minute(6));
     assert_int_equal(reason_code(reply->reason), REASON_WHY_NOT_DUE);
     assert_int_equal(reason_code(why(minute(NOW + 1))->reason), REASON_WHY_IN_FUTURE);
-    FORCE(job->spec.since) = (uint64_t)minute(4) << 16;
+    FORCE(job->spec.since) = FORCE(job->triggers[0].signed_since) = (uint64_t)minute(4) << 16;
     assert_int_equal(reason_code(why(minute(4))->reason), REASON_WHY_BEFORE_SCHEDULE);
     assert_int_equal(reason_code(why(minute(5))->reason), REASON_WHY_NO_RECORD);
     jobs_set_problem(job, "there is no user bob");

@@ -301,7 +301,7 @@ static void late_result_survives_an_edit_of_the_schedule(void **state)
     struct frame frame = running(job);
     frame.start.generation = core->self.generation;
     const uint64_t version = job->spec.schedule_version;
-    FORCE(job->spec.schedule_version) += 2;
+    FORCE(job->triggers[0].schedule_version) = FORCE(job->spec.schedule_version) += 2;
     FORCE(job->spec.definition_id.b[0]) ^= 1;
     support_core_advance(core, 2 * MINUTE_MS);
     run_events_frame(&core->schedule, &frame);

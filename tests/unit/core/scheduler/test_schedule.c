@@ -256,7 +256,7 @@ static void claim_for_an_old_schedule_is_skipped(void **state)
     (void)state;
     struct job *job = job_at(&every_minute);
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
-    FORCE(job->spec.schedule_version)++;
+    FORCE(job->triggers[0].schedule_version) = ++FORCE(job->spec.schedule_version);
     FORCE(job->triggers[0].cursor.decided_ms) = SUPPORT_WALL_MS + MINUTE_MS;
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->runs.count, 0);

@@ -107,7 +107,7 @@ static void claimed_causes_are_known_and_counted_per_hour(void **state)
     support_core_advance(core, CAUSE_HOUR_MS);
     assert_int_equal(cause_count_since(job, 0, core->self.wall_ms - CAUSE_HOUR_MS), 1);
     assert_int_equal(cause_count_since(job, 1, core->self.wall_ms - CAUSE_HOUR_MS), 0);
-    FORCE(job->spec.schedule_version)++; // claims under the previous schedule no longer count
+    FORCE(job->triggers[0].schedule_version)++; // claims of a replaced trigger no longer count
     assert_int_equal(cause_count_since(job, 0, core->self.wall_ms - CAUSE_HOUR_MS), 0);
 }
 
