@@ -17,6 +17,7 @@
 #include "node/core/content/file_keeper.h"
 #include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/ingest/trigger_past.h"
 #include "node/core/ingest/zone_shares.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/job_outcomes.h"
@@ -160,16 +161,6 @@ static uint64_t effective_since(const struct ingest *ingest, uint64_t signed_sin
     return is_sure && is_ahead(ingest, signed_since) ? stamp_of_wall_ms(ingest->self->wall_ms) : signed_since;
 }
 
-// For a job that runs on every node, returns the time at which this node joined the fleet, since nothing was
-// due here before then. Returns 0 for other jobs. A join time in the future came from a wrong clock and is
-// ignored.
-static int64_t own_join_ms(const struct ingest *ingest, const struct job *job)
-{
-    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
-    int64_t joined_ms = job->spec.is_per_node && self ? directory_node_joined_ms(self) : 0;
-    return joined_ms > ingest->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, ingest->self->wall_ms);
-}
-
 // Sets the cursor of a new trigger to its start. The exception is a start in the future while the database is
 // loading, when the clock cannot be trusted: the cursor then starts at 0 and is advanced by the values on
 // disk.
@@ -177,7 +168,7 @@ static void start_cursor(const struct ingest *ingest, const struct job *job, str
 {
     const uint64_t since = jobs_since(job, state->trigger);
     const int64_t since_ms = ingest->self->is_ready || !is_ahead(ingest, since) ? stamp_wall_ms(since) : 0;
-    cursor_reset(state, MAX_OF(MAX_OF(since_ms, job->low_water_ms), own_join_ms(ingest, job)));
+    cursor_reset(state, MAX_OF(MAX_OF(since_ms, job->low_water_ms), trigger_past_join_ms(ingest, job)));
     cursor_mark_written(state);
 }
 
@@ -284,17 +275,6 @@ static void update_spread(struct ingest *ingest, struct job *job, const struct d
         forget_foreign_tasks(ingest, job);
 }
 
-// Passes over the due times up to the stamp `since`, because the schedule did not apply on this node then.
-// The cursor is written at once, because after a restart nothing else shows that.
-static void pass_over(struct ingest *ingest, struct job *job, struct trigger_state *state, uint64_t since)
-{
-    cursor_merge(state, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
-    const struct ledger_cursor cursor =
-        jobs_cursor(ingest->jobs, job, state->trigger, state->cursor.decided_ms);
-    ledger_writer_cursor(ingest->ledger, &cursor);
-    cursor_mark_written(state);
-}
-
 // Returns true if the job's trigger states were made for the schedule of the row's active definition. The
 // number of triggers is compared too, so that no array access depends on a hash of 64 bits.
 static bool has_schedule(const struct ingest *ingest, const struct job *job, struct table_job *row)
@@ -322,65 +302,13 @@ static uint32_t find_kept(const struct ingest *ingest, const struct job *job, st
     return kept;
 }
 
-// Returns the stamp up to which this node has followed a trigger of that version before, or 0. A concurrent
-// edit or a revocation can undo the edit or deletion that removed it. Its past must not be caught up then.
-static uint64_t followed_until(const struct ingest *ingest, const struct job *job, uint64_t schedule_version)
-{
-    const struct table_record *active = job->row->active;
-    bool is_back = schedule_version < job->spec.schedule_version;
-    uint64_t deleted = 0;
-    for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));) {
-        is_back |= record != active && record->schedule_tag == active->schedule_tag;
-        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == active->incarnation + 1)
-            deleted = record->stamp;
-        // A revocation has voided a concurrent `add`, and with it this node's memory of its own tasks.
-        if (job->spec.is_per_node && !job->spec.schedule_version && record->kind == TABLE_RECORD_DEFINITION &&
-            record->incarnation == active->incarnation && !table_record_counts(record))
-            return stamp_of_wall_ms(ingest->self->wall_ms);
-    }
-    return deleted ? deleted : is_back && job->spec.schedule_version ? job->spec.since : 0;
-}
-
-// Leaves the past due times of a schedule that arrives late to a query of the fleet. They may have run in
-// another partition, and this node's takeover has asked only about the schedule that it knew then.
-static void hold_past(struct ingest *ingest, struct job *job, struct trigger_state *state)
-{
-    const int64_t wall_ms = ingest->self->wall_ms;
-    if (job->ownership.role == OWNER_STATE_NONE ||
-        stamp_wall_ms(jobs_since(job, state->trigger)) > wall_ms - EVIDENCE_RETURN_MS)
-        return;
-    if (!state->end_period_ms)
-        open_hold_until(ingest->jobs, job, state, wall_ms);
-    else if (state->cursor.decided_ms + state->end_period_ms < wall_ms)
-        cursor_merge(state, wall_ms); // a run of the fixed delay may have ended just now
-}
-
-// Records this node's tasks as skipped for the time in which it followed edits that a revocation has voided.
-// Other nodes may have run theirs, and those runs would wait for this node for good.
-static void skip_voided(struct ingest *ingest, struct job *job, const struct trigger_state *state)
-{
-    const struct ledger_skip skip = {.status = LEDGER_SKIPPED,
-                                     .reason = REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM)};
-    int64_t from_ms = INT64_MAX;
-    for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));)
-        if (record->kind == TABLE_RECORD_DEFINITION && !table_record_counts(record) &&
-            record->stamp > job->spec.since && record->schedule_tag != job->spec.schedule_tag)
-            from_ms = MIN_OF(from_ms, stamp_wall_ms(record->stamp));
-    from_ms = MAX_OF(MAX_OF(from_ms, job->low_water_ms), own_join_ms(ingest, job));
-    if (from_ms >= state->cursor.decided_ms)
-        return;
-    struct trigger_state past = *state;
-    cursor_reset(&past, from_ms);
-    (void)schedule_skip_until(ingest->schedule, job, &past, state->cursor.decided_ms, &skip);
-}
-
 static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition,
                            uint32_t kept)
 {
     uint64_t followed[LIMIT_TRIGGER_COUNT_MAX] = {0};
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct trigger_id id = trigger_id_at(definition, i);
-        followed[id.number] = followed_until(ingest, job, id.schedule_version);
+        followed[id.number] = trigger_past_followed_until(ingest, job, id.schedule_version);
     }
     OWN(job, spec).schedule_version = definition->schedule_version;
     OWN(job, spec).schedule_tag = job->row->active->schedule_tag;
@@ -392,29 +320,7 @@ static void begin_schedule(struct ingest *ingest, struct job *job, const struct 
             continue;
         start_cursor(ingest, job, &job->triggers[i]);
         if (ingest->self->is_ready && followed[i] > jobs_since(job, i))
-            pass_over(ingest, job, &job->triggers[i], followed[i]);
-    }
-}
-
-// Settles the past of the triggers that are new, and of all if the edit has selected this node.
-static void settle_past(struct ingest *ingest, struct job *job, const struct definition *definition,
-                        uint32_t kept)
-{
-    if (job->spec.is_per_node &&
-        !(ingest->self->is_ready && jobs_runs_on(ingest->jobs, job, &ingest->self->id)))
-        return;
-    // An attached worker has not seen the versions that excluded it.
-    const bool has_missed_edits =
-        definition->nodes_since && fleet_is_attached(ingest->fleet, &ingest->self->id);
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        const bool is_kept = kept >> i & 1;
-        const bool may_be_selected = is_kept || has_missed_edits;
-        if (job->spec.is_per_node && may_be_selected && !job->ranking.records_skips)
-            pass_over(ingest, job, &job->triggers[i], definition->nodes_since);
-        if (!is_kept && job->spec.is_per_node)
-            skip_voided(ingest, job, &job->triggers[i]);
-        else if (!is_kept)
-            hold_past(ingest, job, &job->triggers[i]);
+            trigger_past_pass_over(ingest, job, &job->triggers[i], followed[i]);
     }
 }
 
@@ -477,7 +383,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     if (is_new && job->spec.is_service)
         run_events_on_service(ingest->schedule, job);
     if (is_new)
-        settle_past(ingest, job, definition, kept);
+        trigger_past_settle(ingest, job, definition, kept);
     if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
         anti_entropy_recheck(ingest->ledger);
 }

@@ -50,7 +50,7 @@ class Edits(fleet_case.FleetCase):
         old.stop()
         old.binary = fleet.BINARY
         old.start()
-        fleet.wait_until(lambda: len({each["version"] for each in one.ask("members")}) == 1, 30, "the upgrade is known")
+        fleet.wait_until(lambda: len({each["version"] for each in one.ask("members")["items"]}) == 1, 30, "the upgrade is known")
         old.stop()
         one.run("emit", "go")
         one.stop()

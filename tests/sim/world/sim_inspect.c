@@ -92,6 +92,13 @@ static size_t count_unverified(const struct net *net)
     return count;
 }
 
+static size_t count_left_over(const struct core *core)
+{
+    return core->self.inquiries.queues[INQUIRY_REMOVED].count +
+           core->self.inquiries.queues[INQUIRY_JOB_CLAIMS].count +
+           core->self.inquiries.queues[INQUIRY_CLAIM].count;
+}
+
 size_t sim_inspect_count(const struct sim_node *node, enum sim_count what)
 {
     struct core *core = node->core;
@@ -117,9 +124,7 @@ size_t sim_inspect_count(const struct sim_node *node, enum sim_count what)
     case SIM_COUNT_AWAITED_SUMMARIES:
         return core->self.inquiries.queues[INQUIRY_SUMMARY].count;
     case SIM_COUNT_RETIRED_SCHEDULES:
-        return core->self.inquiries.queues[INQUIRY_REMOVED].count +
-               core->self.inquiries.queues[INQUIRY_JOB_CLAIMS].count +
-               core->self.inquiries.queues[INQUIRY_CLAIM].count;
+        return count_left_over(core);
     case SIM_COUNT_INBOXES:
         return core->sources.deliveries.count;
     case SIM_COUNT_DELIVERY_IDS:
