@@ -60,9 +60,8 @@ static bool has_due_times(const struct definition_trigger *trigger)
 }
 
 // Returns a digest of what the trigger listens to, and of how its runs are divided into tasks.
-static struct hash hash_subject(const struct definition *definition, size_t position)
+static struct hash hash_subject(const struct definition *definition, struct definition_trigger trigger)
 {
-    struct definition_trigger trigger = definition->triggers[position];
     struct definition subject = {
         .triggers = &trigger, .trigger_count = 1, .spread = definition->spread, .fanout = definition->fanout};
     trigger.quiet_ms = trigger.throttle_ms = 0;
@@ -115,10 +114,10 @@ static struct trigger_id inherit(struct definition *definition, const struct def
                                  size_t position, uint32_t taken)
 {
     const struct definition_trigger *trigger = &definition->triggers[position];
-    const struct hash subject = hash_subject(definition, position);
+    const struct hash subject = hash_subject(definition, *trigger);
     for (size_t i = 0; i < before->trigger_count; i++) {
         const struct trigger_id id = trigger_id_at(before, i);
-        const struct hash other = hash_subject(before, i);
+        const struct hash other = hash_subject(before, before->triggers[i]);
         if (taken >> id.number & 1 || !hash_equal(&subject, &other))
             continue;
         const bool is_relaxed = reopens_past(definition, before, id.since) ||
@@ -130,6 +129,25 @@ static struct trigger_id inherit(struct definition *definition, const struct def
         if (is_relaxed)
             definition->relaxed_since = definition->stamp;
         return id;
+    }
+    return (struct trigger_id){0};
+}
+
+// Like inherit(), for a dependency on all nodes whose outcome has changed. It takes only later results, but
+// keeps its version and number, so that the tasks on both sides of the edit form one run.
+static struct trigger_id inherit_run_ids(const struct definition *definition, const struct definition *before,
+                                         size_t position, uint32_t taken)
+{
+    struct definition_trigger trigger = definition->triggers[position];
+    if (trigger.kind != DEFINITION_AFTER || trigger.all || definition->spread != DEFINITION_SPREAD_ALL)
+        return (struct trigger_id){0};
+    for (size_t i = 0; i < before->trigger_count; i++) {
+        const struct trigger_id id = trigger_id_at(before, i);
+        trigger.outcome = before->triggers[i].outcome;
+        const struct hash subject = hash_subject(definition, trigger),
+                          other = hash_subject(before, before->triggers[i]);
+        if (!(taken >> id.number & 1) && hash_equal(&subject, &other))
+            return (struct trigger_id){id.schedule_version, definition->since, id.number};
     }
     return (struct trigger_id){0};
 }
@@ -159,6 +177,11 @@ void trigger_ids_inherit(struct definition *definition, const struct definition 
     }
     for (size_t i = 0; i < definition->trigger_count; i++) {
         ids[i] = inherit(definition, before, i, taken);
+        taken |= (uint32_t)(ids[i].schedule_version != 0) << ids[i].number;
+    }
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        if (!ids[i].schedule_version)
+            ids[i] = inherit_run_ids(definition, before, i, taken);
         taken |= (uint32_t)(ids[i].schedule_version != 0) << ids[i].number;
     }
     definition->trigger_ids = ids;

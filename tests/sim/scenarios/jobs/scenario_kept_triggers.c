@@ -205,6 +205,28 @@ static void removed_trigger_records_what_waits(void **state)
     }
 }
 
+// Of three results under `ok`, two wait for their turn when it becomes `not-ok`. A fourth never counts.
+static void changed_outcome_applies_to_later_results(void **state)
+{
+    (void)state;
+    struct definition_trigger trigger = AFTER_A;
+    const struct sim_job job = {.waits = &trigger,
+                                .node = "n2",
+                                .spread = DEFINITION_SPREAD_ALL,
+                                .busy = DEFINITION_BUSY_QUEUE,
+                                .work = {"for=15000"}};
+    struct sim *sim = begin(job, false);
+    emit(sim, 3);
+    trigger.outcome = DEFINITION_OUTCOME_NOT_OK;
+    define(sim, job);
+    emit(sim, 1);
+    sim_run(sim, MINUTES(1));
+    trigger.outcome = DEFINITION_OUTCOME_ANY;
+    define(sim, job);
+    restart(sim);
+    finish(sim, 0, (struct tally){.started = 3});
+}
+
 static void vacant_number_is_filled_or_deleted(void **state)
 {
     (void)state;
@@ -312,6 +334,7 @@ int main(void)
         cmocka_unit_test(lifted_blackout_costs_no_cause_from_outside_it),
         cmocka_unit_test(due_time_that_new_dates_exclude_is_recorded),
         cmocka_unit_test(removed_trigger_records_what_waits),
+        cmocka_unit_test(changed_outcome_applies_to_later_results),
         cmocka_unit_test(vacant_number_is_filled_or_deleted),
         cmocka_unit_test(trigger_that_a_concurrent_edit_brings_back_repeats_nothing),
         cmocka_unit_test(removed_trigger_misses_nothing_during_a_blackout),
