@@ -178,7 +178,23 @@ static int64_t run_end_ms(const struct crossing_history *history, const struct c
     return awaits_node ? MAX_OF(attempt->ended_ms, history->outage.until_ms) : attempt->ended_ms;
 }
 
-// A job is never named if all went well, and is not named at the end if its last run went well.
+// Returns true if an outage kept a task of an event from running to its end (docs/reference/health-rules.md,
+// "Dropped requests").
+static bool has_dropped_request(const struct check *check, size_t job)
+{
+    const struct crossing_history *history = check->history;
+    if (history->jobs[job].trigger != ON_EVENT || history->jobs[job].busy == WHEN_BUSY_REPLACE ||
+        history->outage.from_ms == CROSSING_NEVER)
+        return false;
+    for (const struct judged *judged = check->tasks; judged < check->tasks + check->task_count; judged++)
+        if (judged->task.job == job && judged->expected.demand != MODEL_FORBIDDEN &&
+            done_ms(judged) == CROSSING_NEVER)
+            return true;
+    return false;
+}
+
+// A job is never named if all went well. If its last run went well, it is named at the end only for dropped
+// requests.
 static void check_healthy(const struct check *check, size_t job)
 {
     const struct crossing_history *history = check->history;
@@ -212,8 +228,10 @@ static void check_healthy(const struct check *check, size_t job)
                     sim_exempt_if(has_dead_branch(history, job), EXEMPT_HEALTHY_DEAD_BRANCH)))
         require(check, last, SIM_RULE_HEALTHY, is_never_named,
                 "and all before it went well, but status named the job");
+    const struct crossing_poll *poll = &history->polls[history->poll_count - 1];
+    const unsigned named = has_dropped_request(check, job) ? poll->unhealthy : poll->named;
     if (last && is_last_well && last->task.round == CROSSING_ROUND_COUNT - 1)
-        require(check, last, SIM_RULE_HEALTHY, !(history->polls[history->poll_count - 1].named >> job & 1),
+        require(check, last, SIM_RULE_HEALTHY, !(named >> job & 1),
                 "ended the last run well, but status still names the job");
 }
 

@@ -58,7 +58,8 @@ struct crossing_attempt {
 
 struct crossing_poll {
     int64_t at_ms;
-    unsigned named; // bit set of the jobs that `status` reported a problem of
+    unsigned named;     // bit set of the jobs that `status` reported a problem of
+    unsigned unhealthy; // those with a problem other than dropped requests
 };
 
 struct crossing_history {

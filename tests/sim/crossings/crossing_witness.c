@@ -152,8 +152,11 @@ void crossing_poll_status(struct crossing_world *world, struct sim_node *node)
         const struct control_problem *finding = &reply.is.status.findings[i];
         const size_t job = crossing_find_job(world, finding->subject);
         sim_log(sim, "status on %s: %s", node->identity->name, reason_text(finding->text).text);
-        if (finding->topic == CONTROL_OF_JOB && job != SIZE_MAX && answer->exit_status == 1)
-            poll.named |= 1U << job;
+        if (finding->topic != CONTROL_OF_JOB || job == SIZE_MAX || answer->exit_status != 1)
+            continue;
+        poll.named |= 1U << job;
+        if (reason_code(finding->text) != REASON_FINDING_REQUESTS_DROPPED)
+            poll.unhealthy |= 1U << job;
     }
     *APPEND(history->polls, history->poll_count, history->poll_capacity) = poll;
     sim_answer_free(answer);
