@@ -2,6 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
+#include "node/core/scheduler/poison_guard.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -361,6 +362,33 @@ static bool was_group_full(const struct sim *sim, const char *job)
     return group->limit && count >= group->limit;
 }
 
+// Returns whether the poison-job guard holds the due time (docs/reference/job-rules.md): the job would catch
+// it up, a node reports the guard, and three runs have really died since the last success.
+static bool is_held_by_guard(const struct sim *sim, const char *job, const struct sim_outcome *outcome)
+{
+    enum { DEATH_COUNT = 3 };
+    if (sim_jobs_find(sim, name_short_job(job))->job.catch_up != DEFINITION_CATCH_UP_ALL &&
+        sim_version_next(&sim->jobs->versions[outcome->version], outcome->due_ms) <= sim_wall_ms(sim))
+        return false;
+    size_t death_count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        if (strcmp(start->job, job) != 0)
+            continue;
+        if (start->is_lost || start->is_end_lost)
+            death_count++;
+        else if (start->status == LEDGER_OK)
+            death_count = 0;
+    }
+    for (size_t i = 0; death_count >= DEATH_COUNT && i < sim->node_count; i++) {
+        struct core *core = sim->nodes[i]->core;
+        const struct job *held = core ? jobs_find(&core->jobs, job) : NULL;
+        if (held && held->row && poison_guard_find_problem(&core->schedule, held, &(struct reason){0}))
+            return true;
+    }
+    return false;
+}
+
 static enum sim_exemption excuse_open(const struct sim *sim, const char *job,
                                       const struct sim_outcome *outcome)
 {
@@ -369,6 +397,8 @@ static enum sim_exemption excuse_open(const struct sim *sim, const char *job,
     // Each task may wait for the group and time out in turn, so the run advances although nothing starts.
     if (outcome->task_claimed_ms + TASK_PAUSE_MS > sim_wall_ms(sim) && was_group_full(sim, job))
         return EXEMPT_OUTCOME_GROUP_FULL;
+    if (is_held_by_guard(sim, job, outcome))
+        return EXEMPT_MISSED_POISON;
     if (outcome->is_unknowable)
         return EXEMPT_OUTCOME_LEFT_UNHEARD;
     // A claim on a retired schedule stays open as long as its executor might still run it
