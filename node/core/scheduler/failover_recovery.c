@@ -357,6 +357,11 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
 {
     enum ledger_status status = closing_status(schedule, job, due, plan);
     const struct attempt *ended = attempts_last_ended(due);
+    // Only a wrong clock claims this early. A new claim would spread, and outlast the undoing of that jump.
+    if (status == LEDGER_OPEN && due->key.due_ms > schedule->self->wall_ms + CLOCK_AHEAD_MS) {
+        owner_recheck_later(schedule->jobs, job);
+        return;
+    }
     if (plan->open && remote_dispatch_is_unreachable(schedule, &plan->open->executor))
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_UNREACHABLE, plan->attempt,
                       fleet_node_name(schedule->fleet, &plan->open->executor));

@@ -84,6 +84,30 @@ static void skip_record_from_wrong_clock_stops_no_run_after_restart(void **state
     assert_all_outcomes(sim);
 }
 
+static void claim_far_ahead_is_renewed_only_when_nearly_due(void **state)
+{
+    (void)state;
+    for (int is_per_node = 0; is_per_node < 2; is_per_node++) {
+        struct sim *sim = scenario_begin(1, 1, "2026-09-22 11:59:00");
+        struct sim_node *node = sim->nodes[0];
+        scenario_define(
+            node, &(struct sim_job){.name = "pulse",
+                                    .at_ms = scenario_time("2026-09-22 12:00:00"),
+                                    .spread = is_per_node ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE});
+        scenario_until(sim, "2026-09-22 11:59:59");
+        assert_int_equal(sim_inspect_job(node, "main/pulse").claimed_count, 1);
+        sim_node_step_clock(node, -(int64_t)MINUTES(10));
+        sim_node_kill_network(node);
+        sim_run(sim, MINUTES(7));
+        assert_int_equal(sim_inspect_job(node, "main/pulse").claimed_count, 0);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(scenario_starts(sim, "pulse"), 0);
+        sim_run(sim, SECONDS(2));
+        assert_int_equal(scenario_starts(sim, "pulse"), 1);
+        assert_all_outcomes(sim);
+    }
+}
+
 // Both clocks were ahead, and one is corrected just before the other.
 static void node_unsure_of_time_hands_no_job_over(void **state)
 {
@@ -341,6 +365,7 @@ int main(void)
         cmocka_unit_test(failure_under_a_date_far_ahead_is_in_status),
         cmocka_unit_test(skip_record_for_next_minute_is_undone),
         cmocka_unit_test(skip_record_from_wrong_clock_stops_no_run_after_restart),
+        cmocka_unit_test(claim_far_ahead_is_renewed_only_when_nearly_due),
         cmocka_unit_test(node_unsure_of_time_hands_no_job_over),
         cmocka_unit_test(future_record_is_undone_by_correction_after_boot),
         cmocka_unit_test(joining_node_with_slow_clock_skips_no_earlier_runs),
