@@ -220,7 +220,8 @@ int job_records_start(struct database *database, const struct effect_query *quer
     static const char sql[] =
         "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT last + 1 FROM pruned WHERE job = ?1 "
         "UNION ALL SELECT * FROM (SELECT last FROM item "
-        "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?3) "
+        "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 AND (?5 = 0 OR last - ?5 NOT BETWEEN ?6 AND 3600000) "
+        "ORDER BY last DESC LIMIT 1 OFFSET ?3) "
         "UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
         "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
     const int64_t limit = query->skips_digests && !query->keep_runs ? 0 : query->limit;
@@ -229,10 +230,11 @@ int job_records_start(struct database *database, const struct effect_query *quer
     if (outcome)
         return outcome;
     int64_t since_ms = recent_ms ? MAX_OF(query->since_ms, recent_ms) : query->since_ms;
-    return database_number(
-        database, sql,
-        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_ms), SQL_NUMBER(limit - 1), SQL_NUMBER(kept - 1)),
-        ret_from_ms);
+    return database_number(database, sql,
+                           SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_ms), SQL_NUMBER(limit - 1),
+                                      SQL_NUMBER(kept - 1), SQL_NUMBER(query->until_ms),
+                                      SQL_NUMBER(MESSAGE_WINDOW_MS)),
+                           ret_from_ms);
 }
 
 static void add_ids(const struct records *records, unsigned first_window, unsigned end, struct buffer *ids)

@@ -20,7 +20,9 @@ int job_records_digests(struct result_set *set, const struct effect_query *query
 
 // Finds the oldest due time that the two queries above include: the latest of `since_ms`, the end of pruned
 // history, the due time of the `limit`th newest item, and the `keep_runs`th newest due time; with
-// `skips_digests` and no `keep_runs`, neither is counted. `recent_ms` may make it later still.
+// `skips_digests` and no `keep_runs`, neither is counted. `recent_ms` may make it later still. The items of
+// the hour after `until_ms` do not count towards `limit`: a clock that was ahead has left them, and they
+// would displace the runs that have happened.
 int job_records_start(struct database *database, const struct effect_query *query,
                       int64_t *ret_from_ms) WARN_UNUSED;
 

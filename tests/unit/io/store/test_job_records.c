@@ -131,6 +131,25 @@ static void ids_list_results_then_claims_then_cursors(void **state)
     buffer_deinit(&ids);
 }
 
+static void claims_ahead_displace_no_result(void **state)
+{
+    (void)state;
+    bool more;
+    const struct hash old = put_result("a", MINUTE_MS), result = put_result("a", 2 * MINUTE_MS);
+    for (int64_t minute = 3; minute < 30; minute++)
+        put_claim("a", minute * MINUTE_MS);
+    struct buffer ids = run_query((struct effect_query){.kind = EFFECT_QUERY_IDS,
+                                                        .job = "main/a",
+                                                        .until_ms = 3 * MINUTE_MS,
+                                                        .limit = 2,
+                                                        .keep_runs = 100,
+                                                        .windows = MESSAGE_WINDOW_COUNT},
+                                  &more);
+    assert_true(lists(&ids, &result));
+    assert_false(lists(&ids, &old));
+    buffer_deinit(&ids);
+}
+
 // Stores with the same records list them identically, whatever the insertion order.
 static void equal_sets_are_listed_alike(void **state)
 {
@@ -280,6 +299,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(job_names_are_paginated, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(ids_list_results_then_claims_then_cursors, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(claims_ahead_displace_no_result, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(equal_sets_are_listed_alike, support_store_set_up,
                                         support_store_tear_down),
