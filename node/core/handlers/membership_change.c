@@ -23,6 +23,7 @@
 #include "node/core/ownership/owner_update.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/scheduler/live_run_reports.h"
+#include "node/core/scheduler/run_events.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
@@ -259,6 +260,8 @@ static void member_changed(struct core *core, const struct node_id *id)
         return;
     peer->was_counted = is_counted;
     inbox_sync_changed(&core->sources.deliveries, id);
+    if (!fleet_is_worker(&core->fleet, id))
+        run_events_on_peer(&core->schedule);
     if (core->self.storage == EVENT_STORAGE_FULL)
         // If our disk is full, we accept jobs only while we have no live peer. That may just have changed, so
         // announce our state again.

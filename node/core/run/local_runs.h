@@ -56,9 +56,10 @@ struct run {
     int64_t started_ms;
     uint64_t confirm_ms; // monotonic time at which its start is next confirmed (scheduler/confirmed_starts.h)
     bool is_announced;   // its start was confirmed in advance
-    uint64_t sent_ms;    // monotonic time at which the runner was asked to start the run
-    bool is_reported;    // a node that took the job over was told that the run is in progress here
-    int64_t share_wait_ms; // wall time since which its condition command has had no room, or 0
+    uint32_t confirm_wait_ms; // the latest delay between confirmations, or 0
+    uint64_t sent_ms;         // monotonic time at which the runner was asked to start the run
+    bool is_reported;         // a node that took the job over was told that the run is in progress here
+    int64_t share_wait_ms;    // wall time since which its condition command has had no room, or 0
     bool output_ended;
     bool is_cancelled;
     bool is_service;            // started under a definition with `restart: always` (job/services.h)

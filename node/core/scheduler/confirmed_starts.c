@@ -105,10 +105,16 @@ bool starts_confirm(struct schedule *schedule, struct run *run)
     }
     if (run->confirm_ms || !is_routine(schedule, job, run))
         send_confirmation(schedule, job, run, run->started_ms);
-    const int64_t wait_ms =
-        MIN_OF(CONFIRM_GROWTH * (self->wall_ms - run->started_ms), (int64_t)CONFIRM_MS_MAX);
-    run->confirm_ms = self->now_ms + (uint64_t)MAX_OF(wait_ms, (int64_t)CONFIRM_MS_MIN);
+    const uint32_t wait_ms = MIN_OF(CONFIRM_GROWTH * run->confirm_wait_ms, (uint32_t)CONFIRM_MS_MAX);
+    run->confirm_wait_ms = MAX_OF(wait_ms, (uint32_t)CONFIRM_MS_MIN);
+    run->confirm_ms = self->now_ms + run->confirm_wait_ms;
     return true;
+}
+
+void starts_reset_backoff(const struct schedule *schedule, struct run *run)
+{
+    run->confirm_wait_ms = 0;
+    run->confirm_ms = MIN_OF(run->confirm_ms, schedule->self->now_ms + CONFIRM_MS_MIN);
 }
 
 void starts_on_confirmed(const struct schedule *schedule, struct job *job,

@@ -24,6 +24,8 @@ void starts_retract(struct schedule *schedule, const struct run *run);
 // Confirms the start of a running command if that is due. Returns true if it is due again at
 // `run->confirm_ms`.
 bool starts_confirm(struct schedule *schedule, struct run *run);
+// Brings `run->confirm_ms` forward to within 1 s. The repetitions reach a replica that gets the claim later.
+void starts_reset_backoff(const struct schedule *schedule, struct run *run);
 // Handles MESSAGE_DISPATCH_STARTED. The caller has checked that the sender is the attempt's executor.
 void starts_on_confirmed(const struct schedule *schedule, struct job *job,
                          const struct message_dispatch *message);

@@ -242,6 +242,14 @@ static void plan_check(struct schedule *schedule, struct run *run)
                     self->now_ms + (uint64_t)MAX_OF(run->limit_ms - self->wall_ms, 0), check_run, schedule);
 }
 
+void run_events_on_peer(struct schedule *schedule)
+{
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        starts_reset_backoff(schedule, schedule->runs->items[i]);
+        plan_check(schedule, schedule->runs->items[i]);
+    }
+}
+
 void run_events_on_service(struct schedule *schedule, struct job *job)
 {
     for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {

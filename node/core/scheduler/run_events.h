@@ -32,6 +32,9 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
 // If a command is running under `definition` and the job has a newer one, sends that to the runner. The
 // runner needs it to tell whether the job was adopted from a revoked key.
 void run_events_send_successor(struct schedule *schedule, const struct hash *definition);
+// Call when a peer comes, goes or restarts. Confirms the running commands again (confirmed_starts.h), because
+// a new or restarted replica does not know that they have started.
+void run_events_on_peer(struct schedule *schedule);
 // Call when a service has a new definition. Runs from before it became a service then count as outdated
 // copies.
 void run_events_on_service(struct schedule *schedule, struct job *job);

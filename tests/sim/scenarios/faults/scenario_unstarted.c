@@ -137,6 +137,21 @@ static void unconfirmed_start_is_not_repeated(void **state)
     end_batch(sim, 0, 1 + 1);
 }
 
+// A confirmed start is lost at once, whereas a mere claim would wait for its node.
+static void restarted_replicas_learn_of_a_start_again(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    submit(sim, (struct sim_job){.on_lost = DEFINITION_ON_LOST_REPORT, .work = {"for=3600000"}}, 1);
+    sim_run(sim, SECONDS(130));
+    for (size_t i = 0; i < PEER_COUNT; i++) {
+        sim_node_kill_network(sim->nodes[i]);
+        sim_run(sim, SECONDS(40));
+    }
+    for_workers(sim, sim_node_power_cut, 0);
+    end_batch(sim, 0, 1);
+}
+
 static void orderly_stops_cost_no_attempt(void **state)
 {
     (void)state;
@@ -301,6 +316,7 @@ int main(void)
         cmocka_unit_test(unstarted_attempt_leaves_all_retries),
         cmocka_unit_test(returning_node_reopens_what_it_never_started),
         cmocka_unit_test(unconfirmed_start_is_not_repeated),
+        cmocka_unit_test(restarted_replicas_learn_of_a_start_again),
         cmocka_unit_test(orderly_stops_cost_no_attempt),
         cmocka_unit_test(death_loses_only_the_running_request),
         cmocka_unit_test(claims_of_a_dead_node_hold_up_later_runs_for_minutes),
