@@ -335,6 +335,8 @@ void api_batches_add_tally(struct api *api, const struct answer *answer, const s
     struct chunk *chunk =
         FIND_BY(answer->batches->chunks, answer->batches->asked, tally.definition, &tally->definition);
     struct job *job = chunk ? jobs_find(api->jobs, chunk->job) : NULL;
+    if (answer->follow && tally->state != CONTROL_CHUNK_UNTOUCHED) // `wait` exits by signed records alone
+        return;
     if (job && chunk->tally.state == CONTROL_CHUNK_UNKNOWN && chunk_tally_accept(job, tally))
         chunk->tally = *tally;
 }
@@ -439,6 +441,8 @@ static struct batch_listing *new_listing(const struct api *api, const struct con
         struct chunk *chunk = &listing->chunks[listing->count++];
         *chunk = (struct chunk){
             .submission = cache->submission, .round = cache->round, .tally = chunk_tally_recall(api, job)};
+        if (request->follow && chunk->tally.state == CONTROL_CHUNK_FINAL && !cache->is_verified)
+            chunk->tally = (struct control_chunk){.definition = chunk->tally.definition};
         snprintf(chunk->job, sizeof chunk->job, "%s", job->name);
         memcpy(chunk->batch, cache->batch, sizeof chunk->batch);
     }

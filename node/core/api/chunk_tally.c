@@ -47,10 +47,11 @@ struct control_chunk chunk_tally_recall(const struct api *api, struct job *job)
 bool chunk_tally_accept(struct job *job, const struct control_chunk *tally)
 {
     for (size_t i = 0; i < SPREAD_COUNT_MAX; i++)
-        if (tally->statuses.of[i] > LEDGER_OK)
+        if (tally->statuses.of[i] > (tally->state == CONTROL_CHUNK_UNTOUCHED ? LEDGER_OPEN : LEDGER_OK))
             return false;
     if (!job->chunk || !hash_equal(&job->chunk->tally.definition, &tally->definition))
         return false;
+    OWN(job, chunk)->is_verified = false;
     OWN(job, chunk)->tally = tally->state == CONTROL_CHUNK_FINAL
                                  ? *tally
                                  : (struct control_chunk){.definition = tally->definition};
@@ -141,6 +142,7 @@ struct control_chunk chunk_tally_fold(struct api *api, struct answer *answer, st
         add_result(&tally, i, &row);
         tally.state = MIN_OF(tally.state, state_with(answer, &row));
     }
-    (void)chunk_tally_accept(job, &tally);
+    if (chunk_tally_accept(job, &tally))
+        OWN(job, chunk)->is_verified = true;
     return tally;
 }

@@ -12,6 +12,7 @@ struct chunk_cache { // spares a listing the decoding of hundreds of large defin
     uint64_t submission;
     uint32_t round, first_task, last_task;
     struct control_chunk tally; // final or unknown
+    bool is_verified;           // this node has counted the signed records; a peer's tally is unsigned
 };
 
 struct chunk_rows {                                         // points into the history of a request

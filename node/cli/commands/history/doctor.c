@@ -105,10 +105,14 @@ static void report_job_problem(struct doctor_context *doctor, const struct contr
                    doctor_text(doctor, text).text);
         report_command(&doctor->report, "katydid runs %s --failed", name_short_job(problem->subject));
     }
-    if (reason_code(text) == REASON_FINDING_WORK_BLOCKED) {
+    if (reason_code(text) == REASON_FINDING_WORK_BLOCKED ||
+        reason_code(text) == REASON_FINDING_BATCH_FAILED) {
         report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
                    doctor_text(doctor, text).text);
-        report_command(&doctor->report, "katydid queue");
+        if (reason_code(text) == REASON_FINDING_BATCH_FAILED)
+            report_command(&doctor->report, "katydid batches %s --failed", name_short_job(problem->subject));
+        else
+            report_command(&doctor->report, "katydid queue");
     }
     if (reason_code(text) != REASON_FINDING_JOB_PROBLEM ||
         !(reason_find(text, REASON_SECRET_UNKNOWN) || reason_find(text, REASON_SECRET_NOT_SEALED) ||
@@ -157,7 +161,7 @@ static bool fetch_status(struct doctor_context *doctor)
 
 // ---- running the checks ----
 
-// Reports the batches, commands and upgrades that have failed or stopped.
+// Reports the commands and upgrades that have failed or stopped.
 static void check_one_off_work(struct doctor_context *doctor)
 {
     CLEANUP(one_off_deinit) struct one_off_work work = {0};
@@ -168,8 +172,7 @@ static void check_one_off_work(struct doctor_context *doctor)
             continue;
         report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
                    doctor_text(doctor, reason_make(item->finding, item->name).packed).text);
-        report_command(&doctor->report, "katydid %s %s%s", item->is_batch ? "batches" : "runs",
-                       name_short_job(item->name), item->is_batch ? " --failed" : "");
+        report_command(&doctor->report, "katydid runs %s", name_short_job(item->name));
     }
     if (work.unchecked_count || !work.is_listed)
         report_skipped(&doctor->report, "some batches and commands (no answer in time)");
