@@ -130,8 +130,8 @@ static void load_row(struct core *core, const struct event_row *row)
         low_water_load_unpinned(&core->jobs, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
-    else if (strcmp(row->is.meta.key, API_UNCONFIRMED_META) == 0)
-        core->api.unconfirmed.stamp = reader_u64(&(struct reader){.rest = row->is.meta.value});
+    else if (strcmp(row->is.meta.key, INQUIRY_UNCONFIRMED_META) == 0)
+        core->self.inquiries.unconfirmed.stamp = reader_u64(&(struct reader){.rest = row->is.meta.value});
     else if (strcmp(row->is.meta.key, DATA_PROBLEM_EXPIRY_META) == 0)
         data_problems_load_expiry(&core->ledger.contents, row->is.meta.value);
     else if (strncmp(row->is.meta.key, WITNESS_META_PREFIX, strlen(WITNESS_META_PREFIX)) == 0)

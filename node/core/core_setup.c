@@ -62,7 +62,7 @@ static void connect(struct core *core)
     core->ledger.audit.net = &core->net;
     content_init(&core->ledger.contents, &core->net, &core->jobs);
     triggers_init(&core->schedule);
-    reconciler_init(&core->api);
+    reconciler_init(&core->ingest);
     core->answers.on_continue = api_continue_request;
     core->answers.check_peers = peer_reply_check;
     core->answers.context = &core->api;

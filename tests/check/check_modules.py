@@ -23,7 +23,7 @@ CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
     "jobs": "job+run+groups+voting+content+replication+triggers/sources+backlog/backlog+"
             "deliveries+query/pending_answer+query/subscriptions+query/topics+alerts/job_health+alerts/alert_policy",
     "scheduling": "triggers+backlog+scheduler+ownership+alerts+deliveries/delivery_runs+deliveries/inbox_upkeep",
-    "requests": "ingest+workers/withdrawals+workers/keys_record+clock+join+query+api+reconcile",
+    "requests": "ingest+workers/withdrawals+workers/keys_record+clock+join+query+runs+reconcile api+query/peer_reply",
     "routing": "handlers+clone+core+core_setup+core_state",
 }
 # All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without

@@ -29,15 +29,6 @@ struct message_metrics;
 struct owner_rank;
 struct webhook_report;
 
-struct api_survey {                     // what reconcile/reconciler.h has last seen
-    uint64_t scan_ms;                   // monotonic time of the next look at all nodes
-    uint64_t returned_ms;               // monotonic time at which a return was last noticed
-    uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
-    size_t departed_count;
-    int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked
-    size_t checking_count; // of those, the jobs whose history is still being read
-};
-
 struct api {
     struct self *self;
     struct fleet *fleet;
@@ -47,14 +38,7 @@ struct api {
     struct answers *answers;
     struct runs *runs;
     struct ingest *ingest;
-    struct api_survey survey;
-    struct {               // the events and run requests that this node has accepted without a copy on a peer
-        uint64_t stamp;    // of the earliest, or 0
-        uint64_t noted_ms; // monotonic time of the latest
-    } unconfirmed;
 };
-
-#define API_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed.stamp`
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
 void api_no_such_job(struct api *api, uint64_t client, const char *name);
@@ -182,9 +166,6 @@ bool api_counts_ask(struct api *api, struct answer *answer, const char *const *j
 // Passes one node's counts, an encoded CONTROL_REPLY_TALLY, on to the client or to the listing of batches.
 void api_counts_received(struct api *api, const struct answer *answer, struct bytes counts);
 
-// api_run_rows.c
-// Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
-const struct due *api_find_trigger(const void *api, const struct history_item *due);
 // Returns true if the history entry passes the client's filters. For a run with several tasks, the duplicates
 // filter looks at the tasks, because only they execute commands.
 bool api_passes_filter(struct api *api, const struct answer *answer, const struct history_item *due);
@@ -214,30 +195,14 @@ void api_split_history(const struct api *api, struct answer *answer);
 // Adds rows for the occurrences that have no record because this node cannot know whether they ran
 // (job/open_occurrences.h). Call after api_split_history() and before sorting.
 void api_add_open_rows(const struct api *api, const struct answer *answer, struct history *history);
-// Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
-void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
 // Marks the runs that are in progress, groups the tasks of each run, and sorts the history.
 void api_sort_history(struct api *api, const struct answer *answer, struct history *history);
-// Groups the rows of per-node jobs into runs (ledger/history_node_runs.h) and sorts the history.
-void api_group_history(const struct api *api, const struct answer *answer, struct history *history,
-                       const struct history_item *wanted);
-// Like api_group_history, but adds only this node's absent tasks, including those that a throttle or a quiet
-// period may have excused.
-void api_group_own_tasks(const struct api *api, struct answer *answer);
-// Returns the nodes that owe a task in a run on every node, unless a throttle or a quiet period excuses them.
-// The caller frees the array.
-struct node_id *api_find_expected(const struct api *api, const struct history_item *run, size_t *ret_count);
-// Fold the attempts of one row, and the tasks of one run, of a sorted history.
-struct run_task api_task_of(const struct api *api, const struct history_item *row);
-struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run);
 // Returns how many nodes of a job that runs on every node are offline, or 0 for any other job.
 uint32_t api_count_offline(const struct api *api, const struct job *job);
 // Returns the first job after the name `after` that a request for failures covers and that has such a node,
 // or NULL. The task of an offline node has no record, so a disk query for failures does not find its run.
 const struct job *api_find_with_offline(const struct api *api, const struct answer *answer,
                                         const char *after);
-// Returns the wall time after which a node that has not started its task of a per-node run never will.
-int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

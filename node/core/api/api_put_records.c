@@ -307,7 +307,7 @@ void api_put_done(struct api *api, struct answer *answer)
         refused += answer->puts[i].outcome == CONTROL_PUT_REFUSED;
         answer_reply(api->answers, answer->client, &reply);
         if (answer->is_unsynced || answer->follow) // only the last part of a series is confirmed
-            reconciler_note_unconfirmed(api, &answer->puts[i].record);
+            reconciler_note_unconfirmed(api->ingest, &answer->puts[i].record);
     }
     answer_close(api->answers, answer, refused ? 1 : 0, "%s",
                  answer->is_unsynced

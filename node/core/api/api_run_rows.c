@@ -9,12 +9,14 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_targets.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_rows.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,17 +59,11 @@ static const struct job *find_job(const struct api *api, const struct history_it
                                                                                                   : NULL;
 }
 
-const struct due *api_find_trigger(const void *api, const struct history_item *due)
-{
-    const struct job *job = find_job(api, due);
-    return job && due->key.trigger < job->trigger_count ? job->triggers[due->key.trigger].compiled : NULL;
-}
-
 // For a history entry that covers several consecutive due times, returns the interval between them, or 0 if
 // they are not evenly spaced.
 static uint64_t step_ms(const struct api *api, const struct history_item *due)
 {
-    if (due->count <= 1 || !api_find_trigger(api, due))
+    if (due->count <= 1 || !tally_find_trigger(api->ingest, due))
         return 0;
     const struct job *job = find_job(api, due);
     const struct definition_trigger *trigger =
@@ -124,7 +120,7 @@ static const char *open_reason(const struct api *api, const struct history_item 
         return REASON_CONST(RUNNING);
     if (run && run->started_ms)
         return REASON_CONST(FINISHING);
-    if (api_task_of(api, due).is_offline)
+    if (tally_task(api->ingest, due).is_offline)
         return REASON_CONST(TASK_NODE_OFFLINE);
     if (job && job->open && job->open->warning &&
         history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !jobs_find_pending(job, &due->key))
@@ -186,7 +182,7 @@ static bool was_resumed(const struct api *api, const struct history_item *fanout
 static void fill_fanout_row(const struct api *api, const struct history_item *fanout,
                             const struct history_run *run, struct control_run *row, struct reason *reason)
 {
-    const struct run_outcome outcome = api_outcome_of(api, fanout);
+    const struct run_outcome outcome = tally_outcome(api->ingest, fanout);
     row->task_count = outcome.count;
     row->ok_count = outcome.ok_count;
     row->failed_count = outcome.failed_count;
@@ -225,9 +221,10 @@ static void fill_unrun_row(const struct api *api, const struct history_item *due
     if (due->task_count) {
         fill_fanout_row(api, due, NULL, row, reason);
     } else if (due->is_derived) {
-        const struct run_task task = api_task_of(api, due);
-        row->status = task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, due) ? LEDGER_MISSED
-                                                                                            : task.status;
+        const struct run_task task = tally_task(api->ingest, due);
+        row->status = task.is_offline && api->self->wall_ms > tally_deadline_ms(api->ingest, due)
+                          ? LEDGER_MISSED
+                          : task.status;
         row->reason = task.is_offline ? REASON_CONST(TASK_NODE_OFFLINE) : REASON_CONST(TASK_NOT_STARTED);
     }
 }
@@ -292,7 +289,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     row.output_bytes = run->output_bytes;
     *(due->task_count ? &row.task_index : &row.files) = run->files;
     row.usage = run->usage;
-    const struct run_task task = api_task_of(api, due);
+    const struct run_task task = tally_task(api->ingest, due);
     row.is_retrying = task.is_retrying && !due->task_count;
     // That reason would hide that a lost attempt has done part of the work.
     const bool is_rerun_cancelled =
@@ -477,35 +474,16 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
     }
 }
 
-// Returns false if a history entry contradicts its job: it is for one specific node although the job runs
-// once per fleet, or the reverse. Only a malicious node writes such entries. They never get a result
-// (ingest/ledger_apply.c), and would be displayed as a run with several tasks.
-static bool is_plausible(const void *api, const struct history_item *due)
-{
-    const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
-    bool is_for_any = run_target_of(&due->key.target) == RUN_ANY_NODE || jobs_is_task(job, &due->key.target);
-    return !job || due->is_derived || run_kind_of_key(&due->key) != RUN_CALENDAR ||
-           job->spec.is_per_node != is_for_any;
-}
-
 void api_split_history(const struct api *api, struct answer *answer)
 {
-    history_keep(&answer->history, is_plausible, api);
-    history_split(&answer->history, api_find_trigger, api);
-}
-
-void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms)
-{
-    history_keep(history, is_plausible, api);
-    history_split(history, api_find_trigger, api);
-    history_clip(history, api_find_trigger, api, after_ms, until_ms);
+    tally_split(api->ingest, &answer->history);
 }
 
 void api_sort_history(struct api *api, const struct answer *answer, struct history *history)
 {
     for (size_t i = 0; i < history->count; i++)
         add_live(api, answer, &history->items[i]);
-    api_group_history(api, answer, history, NULL);
+    tally_group(api->ingest, answer, history, NULL);
 }
 
 bool api_passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
@@ -528,4 +506,27 @@ bool api_reply_if_match(struct api *api, const struct answer *answer, const stru
         api_reply_tasks(api, answer, due);
     }
     return true;
+}
+
+uint32_t api_count_offline(const struct api *api, const struct job *job)
+{
+    uint32_t count = 0;
+    if (fleet_is_worker(api->fleet, &api->self->id))
+        return 0;
+    for (const struct directory_node *node = NULL;
+         job->row && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));)
+        count += fleet_is_offline(api->fleet, &node->id);
+    return count;
+}
+
+const struct job *api_find_with_offline(const struct api *api, const struct answer *answer, const char *after)
+{
+    for (size_t i = jobs_count_up_to(api->jobs, after);
+         answer->failed && !answer->local && i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if ((answer->job[0] ? strcmp(answer->job, job->name) == 0 : !transient_is_job(job->name)) &&
+            api_count_offline(api, job))
+            return job;
+    }
+    return NULL;
 }

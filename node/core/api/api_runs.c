@@ -6,6 +6,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_rows.h"
 #include "proto/reason/reason.h"
@@ -120,7 +121,7 @@ void api_runs_done(struct api *api, struct answer *answer)
     api_split_history(api, answer);
     api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])
-        history_merge(&answer->history, api_find_trigger, api);
+        history_merge(&answer->history, tally_find_trigger, api->ingest);
     if (!answer->run_prefix[0])
         api_add_open_rows(api, answer, &answer->history);
     history_sort(&answer->history);

@@ -11,6 +11,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
 
@@ -69,7 +70,7 @@ static bool is_wanted(struct api *api, const struct answer_search *search, const
     if (search->filter.kind != RUN_FILTER_UNFINISHED || !search->seen.count)
         return true;
     const struct control_run row = api_run_row(api, due, &texts);
-    return run_status_of_reply(&row) == LEDGER_OPEN || api_outcome_of(api, due).status == LEDGER_OPEN;
+    return run_status_of_reply(&row) == LEDGER_OPEN || tally_outcome(api->ingest, due).status == LEDGER_OPEN;
 }
 
 bool api_search_row(struct api *api, struct answer *answer, const struct history_item *due)

@@ -12,6 +12,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_rows.h"
 #include "proto/record/transient_job.h"
@@ -123,7 +124,7 @@ static bool has_ended(struct api *api, const struct history_item *run)
     if (run->task_count)
         return api_run_row(api, run, &texts).status != LEDGER_OPEN;
     return !jobs_is_task(jobs_find(api->jobs, run->job), &run->key.target) &&
-           api_outcome_of(api, run).status != LEDGER_OPEN;
+           tally_outcome(api->ingest, run).status != LEDGER_OPEN;
 }
 
 static void wait_longer(struct api *api, struct answer *answer, size_t task_count)
@@ -142,7 +143,7 @@ static void wait_longer(struct api *api, struct answer *answer, size_t task_coun
 void api_wait_done(struct api *api, struct answer *answer)
 {
     struct api_row_texts texts;
-    api_group_history(api, answer, &answer->history, NULL);
+    tally_group(api->ingest, answer, &answer->history, NULL);
     const struct history_item *dues = answer->history.count ? answer->history.items : NULL;
     if (!dues) // the job may still be on its way to its replicas, and an expiry leaves no record
         topics_doubt(api->answers, answer);

@@ -12,6 +12,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/manual_runs.h"
@@ -521,7 +522,7 @@ static const struct history_item *choose_task(const struct api *api, const struc
         return chosen;
     chosen = run + 1;
     for (const struct history_item *task = chosen; task <= run + run->task_count; task++) {
-        if (run_task_has_failed(api_task_of(api, task).status) && !task->is_derived)
+        if (run_task_has_failed(tally_task(api->ingest, task).status) && !task->is_derived)
             return task;
         if (history_status(chosen) == LEDGER_OK && history_status(task) != LEDGER_OK && !task->is_derived)
             chosen = task;

@@ -8,6 +8,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
 #include "proto/base/sorted_array.h"
@@ -86,10 +87,10 @@ static size_t sort_bucket(struct api *api, struct answer *answer)
 {
     struct history *bucket = &answer->page->buckets[answer->page->sorted_count++].rows;
     size_t count = bucket->count;
-    api_clip_history(api, bucket, answer->at_ms, answer->page->until_ms);
+    tally_clip(api->ingest, bucket, answer->at_ms, answer->page->until_ms);
     api_sort_history(api, answer, bucket);
     if (answer->search.filter.kind) {
-        history_merge(bucket, api_find_trigger, api);
+        history_merge(bucket, tally_find_trigger, api->ingest);
         if (answer->search.filter.kind == RUN_FILTER_ACTIVE && answer->job[0] &&
             bucket == history_page_rows(answer->page, answer->job))
             api_add_open_rows(api, answer, bucket);

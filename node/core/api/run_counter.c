@@ -5,6 +5,7 @@
 #include "node/core/effect.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/ledger/history_page.h"
@@ -257,7 +258,7 @@ void run_counter_continue(struct api *api, struct answer *answer, struct buffer 
 
 static void fold_runs(struct api *api, struct answer *answer, int64_t after_ms)
 {
-    api_clip_history(api, &answer->history, after_ms, answer->at_ms);
+    tally_clip(api->ingest, &answer->history, after_ms, answer->at_ms);
     api_sort_history(api, answer, &answer->history);
 }
 

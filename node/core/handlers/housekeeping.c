@@ -150,7 +150,7 @@ static void maintain_job(struct core *core, struct job *job)
     lower(&next_ms, takeover_maintain(&core->takeovers, job));
     health_report_tick_job(&core->schedule, job);
     lower(&next_ms, path_warning_maintain(&core->schedule, job));
-    reconciler_review(&core->api, job);
+    reconciler_review(&core->ingest, job);
     keeper_review(&core->ledger.contents, job->name);
     triggers_scan(&core->schedule, job);
     lower(&next_ms, dropped_maintain(&core->schedule, job));
@@ -218,7 +218,7 @@ static void prune_and_trim(void *context, struct timeout *timer)
 {
     struct core *core = context;
     (void)timer;
-    if (reconciler_may_prune(&core->api)) {
+    if (reconciler_may_prune(&core->ingest)) {
         retention_trim_next(&core->ledger, &core->sources);
         prune(core);
     }
@@ -238,7 +238,7 @@ static void start_round(struct core *core)
     stall_detection_tick(core);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
-    reconciler_survey(&core->api);
+    reconciler_survey(&core->ingest);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);
     wake_on_change(core);

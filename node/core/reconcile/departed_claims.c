@@ -20,6 +20,7 @@
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/run/skip_writer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
@@ -29,63 +30,64 @@ enum {
     RETRY_MS = 15 * 1000,
 };
 
-static bool has_departed(const struct api *api, const struct directory_node *node)
+static bool has_departed(const struct ingest *ingest, const struct directory_node *node)
 {
-    return node && !node_id_equal(&node->id, &api->self->id) &&
-           (node->is_revoked || (fleet_is_offline(api->fleet, &node->id) &&
-                                 fleet_silent_ms(api->fleet, &node->id) >= EVIDENCE_WAIT_MS));
+    return node && !node_id_equal(&node->id, &ingest->self->id) &&
+           (node->is_revoked || (fleet_is_offline(ingest->fleet, &node->id) &&
+                                 fleet_silent_ms(ingest->fleet, &node->id) >= EVIDENCE_WAIT_MS));
 }
 
 // Returns true unless all claims that the job ever had are in the care of its owner.
-static bool may_lack_owner(const struct api *api, const char *name)
+static bool may_lack_owner(const struct ingest *ingest, const char *name)
 {
-    const struct job *job = jobs_find(api->jobs, name);
+    const struct job *job = jobs_find(ingest->jobs, name);
     return !job || !job->row || job->spec.is_per_node || job->incarnation > 1 ||
            job->spec.schedule_version > 1;
 }
 
-void departed_claims_survey(struct api *api)
+void departed_claims_survey(struct ingest *ingest)
 {
     size_t count = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        count += has_departed(api, node);
-    for (const struct table_job *row = NULL;
-         count > api->survey.departed_count && (row = table_next_job(&api->self->table, row));) {
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
+        count += has_departed(ingest, node);
+    for (const struct table_job *row = NULL; count > ingest->self->inquiries.survey.departed_count &&
+                                             (row = table_next_job(&ingest->self->table, row));) {
         const struct table_job_key key = table_job_get_key(row);
         char name[NAME_JOB_SIZE];
         name_join_job(key.namespace_name, key.name, name);
-        if (may_lack_owner(api, name))
-            inquiry_open_claims(api->self, name);
+        if (may_lack_owner(ingest, name))
+            inquiry_open_claims(ingest->self, name);
     }
-    api->survey.departed_count = count;
+    ingest->self->inquiries.survey.departed_count = count;
 }
 
 // Returns the departed node that claimed the occurrence last, if it is open and has no owner. Else returns
 // NULL.
-static const struct directory_node *find_departed(const struct api *api, const struct history_item *due)
+static const struct directory_node *find_departed(const struct ingest *ingest, const struct history_item *due)
 {
     if (history_status(due) != LEDGER_OPEN || !due->run_count)
         return NULL;
     for (size_t i = 0; i < due->run_count; i++)
-        if (!has_departed(api, directory_find(&api->self->directory, &due->runs[i].executor)))
+        if (!has_departed(ingest, directory_find(&ingest->self->directory, &due->runs[i].executor)))
             return NULL;
-    const struct job *job = jobs_find(api->jobs, due->job);
+    const struct job *job = jobs_find(ingest->jobs, due->job);
     const bool has_owner =
         job && job->row && job->incarnation == due->incarnation &&
         (run_target_of(&due->key.target) == RUN_ANY_NODE || jobs_is_task(job, &due->key.target));
-    return has_owner ? NULL : directory_find(&api->self->directory, &due->runs[due->run_count - 1].executor);
+    return has_owner ? NULL
+                     : directory_find(&ingest->self->directory, &due->runs[due->run_count - 1].executor);
 }
 
 // Returns true for an open claim of a deleted job, or of a removed trigger if the owner does not track it.
-static bool is_left_over(const struct api *api, const struct history_item *due)
+static bool is_left_over(const struct ingest *ingest, const struct history_item *due)
 {
-    const struct job *job = jobs_find_incarnation(api->jobs, due->job, due->incarnation);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, due->job, due->incarnation);
     const struct attempts_key *key = &due->key;
     if (history_status(due) != LEDGER_OPEN || !due->run_count ||
-        (run_target_of(&key->target) != RUN_ANY_NODE && !node_id_equal(&key->target, &api->self->id)))
+        (run_target_of(&key->target) != RUN_ANY_NODE && !node_id_equal(&key->target, &ingest->self->id)))
         return false;
     if (!job || !job->row) {
-        const struct table_job *row = jobs_row(api->jobs, due->job);
+        const struct table_job *row = jobs_row(ingest->jobs, due->job);
         return row && row->incarnation > due->incarnation;
     }
     return key->schedule_version < job->spec.schedule_version && run_kind_of_key(key) == RUN_CALENDAR &&
@@ -94,77 +96,81 @@ static bool is_left_over(const struct api *api, const struct history_item *due)
 }
 
 // Returns the outcome of such a claim, or LEDGER_OPEN if it runs or may still start.
-static enum ledger_status judge_left_over(const struct api *api, const struct answer *answer,
+static enum ledger_status judge_left_over(const struct ingest *ingest, const struct answer *answer,
                                           const struct history_item *due)
 {
     enum ledger_status status = LEDGER_MISSED;
     for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
-        const uint64_t generation = node_id_equal(&run->executor, &api->self->id)
-                                        ? api->self->generation
-                                        : fleet_generation(api->fleet, &run->executor);
-        const int64_t claimed_ms = run->claimed_ms > api->self->wall_ms + CLOCK_FAR_MS ? 0 : run->claimed_ms;
-        if (answer_is_live(answer, &run->run) || runs_has(api->runs, &run->run))
+        const uint64_t generation = node_id_equal(&run->executor, &ingest->self->id)
+                                        ? ingest->self->generation
+                                        : fleet_generation(ingest->fleet, &run->executor);
+        const int64_t claimed_ms =
+            run->claimed_ms > ingest->self->wall_ms + CLOCK_FAR_MS ? 0 : run->claimed_ms;
+        if (answer_is_live(answer, &run->run) || runs_has(ingest->runs, &run->run))
             return LEDGER_OPEN;
-        if (fleet_is_offline(api->fleet, &run->executor) || (run->generation && run->generation < generation))
+        if (fleet_is_offline(ingest->fleet, &run->executor) ||
+            (run->generation && run->generation < generation))
             status = LEDGER_LOST;
-        else if (api->self->wall_ms < MAX_OF(due->key.due_ms, claimed_ms) + START_MS)
+        else if (ingest->self->wall_ms < MAX_OF(due->key.due_ms, claimed_ms) + START_MS)
             return LEDGER_OPEN;
     }
     return status;
 }
 
-static void close_claim(struct api *api, const struct history_item *due, enum ledger_status status)
+static void close_claim(struct ingest *ingest, const struct history_item *due, enum ledger_status status)
 {
     const struct node_id *node = &due->runs[due->run_count - 1].executor;
     const struct reason reason =
-        fleet_is_expelled(api->fleet, node)
+        fleet_is_expelled(ingest->fleet, node)
             ? reason_make(REASON_EXECUTOR_EXPELLED)
             : reason_make(status == LEDGER_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
-                          fleet_node_name(api->fleet, node));
+                          fleet_node_name(ingest->fleet, node));
     const struct ledger_skip skip = {.occurrence = attempts_occurrence(due->job, due->incarnation, &due->key),
                                      .root = due->root,
                                      .last_due_ms = due->key.due_ms,
                                      .count = 1,
                                      .status = status,
                                      .reason = reason.packed};
-    skip_write(api->runs, NULL, skip, (struct skip_options){0});
+    skip_write(ingest->runs, NULL, skip, (struct skip_options){0});
 }
 
-static enum inquiry_next_step ask_disk(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask_disk(struct ingest *ingest, struct inquiry *inquiry,
+                                       struct inquiry_query *query)
 {
-    (void)api;
+    (void)ingest;
     *query = (struct inquiry_query){
         {.kind = EFFECT_QUERY_OPEN, .job = inquiry->subject.job, .limit = SEARCH_COUNT_MAX}, QUERY_LOCAL};
     return INQUIRY_ASK;
 }
 
-static enum inquiry_next_step ask_fleet(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask_fleet(struct ingest *ingest, struct inquiry *inquiry,
+                                        struct inquiry_query *query)
 {
     (void)query;
-    return inquiry->subject.due_ms > api->self->wall_ms ? INQUIRY_WAIT : INQUIRY_ASK;
+    return inquiry->subject.due_ms > ingest->self->wall_ms ? INQUIRY_WAIT : INQUIRY_ASK;
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
     enum inquiry_next_step next = INQUIRY_SETTLED;
     if (inquiry->subject.due_ms) // a skip record for a range may cover the claim
-        api_clip_history(api, &answer->history, inquiry->subject.due_ms - 1, inquiry->subject.due_ms);
+        tally_clip(ingest, &answer->history, inquiry->subject.due_ms - 1, inquiry->subject.due_ms);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
-        const struct directory_node *node = find_departed(api, due);
+        const struct directory_node *node = find_departed(ingest, due);
         const struct attempts_key key = attempts_parent_of(&due->key); // one query serves all tasks of a run
         const struct ledger_occurrence run = attempts_occurrence(due->job, due->incarnation, &key);
-        if (!node && !is_left_over(api, due))
+        if (!node && !is_left_over(ingest, due))
             continue;
         if (inquiry->kind == INQUIRY_JOB_CLAIMS)
-            inquiry_open(api->self, INQUIRY_CLAIM, &run, 0, 0);
-        if (inquiry_find(api->self, INQUIRY_CLAIM, &run) != inquiry)
+            inquiry_open(ingest->self, INQUIRY_CLAIM, &run, 0, 0);
+        if (inquiry_find(ingest->self, INQUIRY_CLAIM, &run) != inquiry)
             continue;
-        const enum ledger_status status = node ? LEDGER_LOST : judge_left_over(api, answer, due);
+        const enum ledger_status status = node ? LEDGER_LOST : judge_left_over(ingest, answer, due);
         if (status == LEDGER_OPEN)
             next = INQUIRY_WAIT;
         else
-            close_claim(api, due, status);
+            close_claim(ingest, due, status);
     }
     return next;
 }

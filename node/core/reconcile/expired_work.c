@@ -10,6 +10,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/replication/ledger.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/hash_index.h"
@@ -32,33 +33,33 @@ static bool was_unfinished(const struct definition *definition, const struct his
 
 // Returns true if the row shows unfinished work. Unless this node is a witness (job/expiry_witness.h), other
 // nodes' claims can reach it without their results.
-static bool shows_loss(const struct api *api, const struct job *job, bool is_witness,
+static bool shows_loss(const struct ingest *ingest, const struct job *job, bool is_witness,
                        const struct history_item *row)
 {
     const struct history_run *run = history_deciding_run(row);
     if (!is_witness)
-        return run && node_id_equal(&run->executor, &api->self->id) && was_unfinished(NULL, row);
+        return run && node_id_equal(&run->executor, &ingest->self->id) && was_unfinished(NULL, row);
     // A derived task is that of an offline node
-    return row->is_derived ? row->is_task : was_unfinished(jobs_definition(api->jobs, job), row);
+    return row->is_derived ? row->is_task : was_unfinished(jobs_definition(ingest->jobs, job), row);
 }
 
-static bool is_unfinished(const struct api *api, const struct job *job, struct answer *answer)
+static bool is_unfinished(const struct ingest *ingest, const struct job *job, struct answer *answer)
 {
     CLEANUP(hash_index_deinit) struct hash_index seen = {0};
-    const struct table_run_request *latest = jobs_find_uncancelled(api->jobs, job);
+    const struct table_run_request *latest = jobs_find_uncancelled(ingest->jobs, job);
     if (!latest)
         return false;
     const bool is_witness =
-        job->witness == WITNESS_YES || inquiry_may_be_undelivered(api, latest->body.stamp);
+        job->witness == WITNESS_YES || inquiry_may_be_undelivered(ingest, latest->body.stamp);
     bool has_begun = !is_witness || answer->history_end.deleted_ms > 0;
     answer->local = false; // for a witness, its own disk stands for the fleet
-    api_group_history(api, answer, &answer->history, NULL);
+    tally_group(ingest, answer, &answer->history, NULL);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *row = &answer->history.items[i];
         const uint64_t task = short_hash(row->key.target.b, bytes_of_text(""));
         has_begun |= hash_equal(&row->key.cause, &latest->record->id.hash);
         if (!hash_index_get(&seen, task) &&
-            shows_loss(api, job, is_witness, row)) // a retry replaces the earlier task
+            shows_loss(ingest, job, is_witness, row)) // a retry replaces the earlier task
             return true;
         hash_index_put(&seen, task, 1);
     }
@@ -67,31 +68,31 @@ static bool is_unfinished(const struct api *api, const struct job *job, struct a
 
 static void on_history(void *context, struct answer *answer)
 {
-    struct api *api = context;
-    const struct job *job = jobs_find(api->jobs, answer->job);
-    api->survey.checking_count--;
-    if (job && job->row && is_unfinished(api, job, answer))
-        data_problems_note_expiry(&api->ledger->contents, job->name);
+    struct ingest *ingest = context;
+    const struct job *job = jobs_find(ingest->jobs, answer->job);
+    ingest->self->inquiries.survey.checking_count--;
+    if (job && job->row && is_unfinished(ingest, job, answer))
+        data_problems_note_expiry(&ingest->ledger->contents, job->name);
 }
 
-void expired_work_survey(struct api *api)
+void expired_work_survey(struct ingest *ingest)
 {
-    const struct self *self = api->self;
-    const int64_t returned_ms = self->wall_ms - (int64_t)(self->now_ms - api->fleet->returned_ms),
-                  after_ms = MAX_OF(api->survey.expired_ms, self->table.pruned_ms),
+    const struct self *self = ingest->self;
+    const int64_t returned_ms = self->wall_ms - (int64_t)(self->now_ms - ingest->fleet->returned_ms),
+                  after_ms = MAX_OF(ingest->self->inquiries.survey.expired_ms, self->table.pruned_ms),
                   until_ms = returned_ms - returned_ms % HOUR_MS; // jobs expire on the hour
-    if (until_ms <= after_ms || !self->is_ready || fleet_is_worker(api->fleet, &self->id))
+    if (until_ms <= after_ms || !self->is_ready || fleet_is_worker(ingest->fleet, &self->id))
         return;
-    api->survey.expired_ms = until_ms;
-    JOBS_FOR_EACH (i, api->jobs) {
-        const struct job *job = api->jobs->items[i];
+    ingest->self->inquiries.survey.expired_ms = until_ms;
+    JOBS_FOR_EACH (i, ingest->jobs) {
+        const struct job *job = ingest->jobs->items[i];
         const int64_t expires_ms = transient_expires_ms(job->name);
         if (!job->row || expires_ms <= after_ms || expires_ms > until_ms)
             continue;
-        api->survey.checking_count++;
+        ingest->self->inquiries.survey.checking_count++;
         query_start(
-            api->ingest,
+            ingest,
             (struct effect_query){.kind = EFFECT_QUERY_RUNS, .job = job->name, .limit = RUN_COUNT_MAX},
-            QUERY_LOCAL, on_history, api);
+            QUERY_LOCAL, on_history, ingest);
     }
 }

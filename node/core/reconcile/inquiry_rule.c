@@ -6,6 +6,7 @@
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
@@ -85,27 +86,27 @@ bool inquiry_awaits_replica(const struct jobs *jobs, const struct job *job, int6
     return false;
 }
 
-bool inquiry_was_offline(const struct api *api, const struct node_id *node, int64_t at_ms)
+bool inquiry_was_offline(const struct ingest *ingest, const struct node_id *node, int64_t at_ms)
 {
-    const struct members_node *member = gossip_find(api->fleet->gossip, node);
-    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - at_ms, 0) + INQUIRY_SYNC_MS;
-    if ((uint64_t)api->fleet->contacts.awake_ms + ago_ms > api->self->now_ms) // this node cannot tell
+    const struct members_node *member = gossip_find(ingest->fleet->gossip, node);
+    const uint64_t ago_ms = (uint64_t)MAX_OF(ingest->self->wall_ms - at_ms, 0) + INQUIRY_SYNC_MS;
+    if ((uint64_t)ingest->fleet->contacts.awake_ms + ago_ms > ingest->self->now_ms) // this node cannot tell
         return true;
-    return !node_id_equal(node, &api->self->id) &&
-           (fleet_is_offline(api->fleet, node) ||
-            (member && member->confirmed_ms + ago_ms > api->self->now_ms));
+    return !node_id_equal(node, &ingest->self->id) &&
+           (fleet_is_offline(ingest->fleet, node) ||
+            (member && member->confirmed_ms + ago_ms > ingest->self->now_ms));
 }
 
-enum ledger_status inquiry_expiry_status(const struct api *api, const struct job *job,
+enum ledger_status inquiry_expiry_status(const struct ingest *ingest, const struct job *job,
                                          const struct inquiry_cause *cause)
 {
-    if (recovery_cancels_cause(api->ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
+    if (recovery_cancels_cause(ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
         return LEDGER_CANCELLED;
     const bool is_paused = job->spec.is_paused && job->suspension;
     return is_paused && job->suspension->from_ms <= cause->expires_ms ? LEDGER_SKIPPED : LEDGER_MISSED;
 }
 
-struct node_id *inquiry_find_expected(const struct api *api, const struct ledger_occurrence *run,
+struct node_id *inquiry_find_expected(const struct ingest *ingest, const struct ledger_occurrence *run,
                                       const struct inquiry_cause *cause, size_t *ret_count)
 {
     struct history_item row = {.incarnation = run->incarnation,
@@ -113,5 +114,5 @@ struct node_id *inquiry_find_expected(const struct api *api, const struct ledger
                                .root = cause->root,
                                .at_ms = cause->at_ms};
     memcpy(row.job, run->job, sizeof row.job);
-    return api_find_expected(api, &row, ret_count);
+    return tally_find_expected(ingest, &row, ret_count);
 }

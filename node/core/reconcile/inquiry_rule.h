@@ -2,7 +2,7 @@
 #ifndef NODE_CORE_RECONCILE_INQUIRY_RULE_H
 #define NODE_CORE_RECONCILE_INQUIRY_RULE_H
 
-#include "node/core/api/api.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/query/history_query.h"
 #include "node/core/state/inquiries.h"
 
@@ -21,11 +21,12 @@ struct inquiry_query {
 
 struct inquiry_rule {
     // Adjusts the query and returns INQUIRY_ASK, unless none is needed now.
-    enum inquiry_next_step (*ask)(struct api *api, struct inquiry *inquiry, struct inquiry_query *query);
+    enum inquiry_next_step (*ask)(struct ingest *ingest, struct inquiry *inquiry,
+                                  struct inquiry_query *query);
     // Writes the records that follow from the answer, whose history is sorted.
-    enum inquiry_next_step (*judge)(struct api *api, struct inquiry *inquiry, struct answer *answer);
+    enum inquiry_next_step (*judge)(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer);
     // If set, sees each signed record of the answer before `judge` is called.
-    void (*on_row)(struct api *api, struct inquiry *inquiry, const struct event_row *row);
+    void (*on_row)(struct ingest *ingest, struct inquiry *inquiry, const struct event_row *row);
     // How often a query is repeated because an online node has not answered. A wrong skip record is outranked
     // by the result when that arrives, so only a rule that can start or end a run needs UINT32_MAX.
     uint32_t patience_count;
@@ -48,27 +49,27 @@ bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t a
 bool inquiry_awaits_replica(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 // Returns true if the node is offline, or if it or this node had at best only just returned at wall time
 // `at_ms`.
-bool inquiry_was_offline(const struct api *api, const struct node_id *node, int64_t at_ms);
+bool inquiry_was_offline(const struct ingest *ingest, const struct node_id *node, int64_t at_ms);
 // Returns true if this node may have the only copy of an event or run request with this stamp.
-bool inquiry_may_be_undelivered(const struct api *api, uint64_t stamp);
+bool inquiry_may_be_undelivered(const struct ingest *ingest, uint64_t stamp);
 // Returns the outcome of a cause that has expired without a run: missed, cancelled, or skipped by the job's
 // present pause.
-enum ledger_status inquiry_expiry_status(const struct api *api, const struct job *job,
+enum ledger_status inquiry_expiry_status(const struct ingest *ingest, const struct job *job,
                                          const struct inquiry_cause *cause);
 // Returns the nodes that owed a task in a run on every node. The caller frees the array.
-struct node_id *inquiry_find_expected(const struct api *api, const struct ledger_occurrence *run,
+struct node_id *inquiry_find_expected(const struct ingest *ingest, const struct ledger_occurrence *run,
                                       const struct inquiry_cause *cause, size_t *ret_count);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, OWN_TASKS_RULE,
     REMOVED_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE, OFFLINE_TASKS_RULE, UPSTREAM_RULE, LATE_TASKS_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
-void departed_claims_survey(struct api *api);
-void missed_tasks_survey(struct api *api);
-void missed_upstream_survey(struct api *api);
-void expired_work_survey(struct api *api);
+void departed_claims_survey(struct ingest *ingest);
+void missed_tasks_survey(struct ingest *ingest);
+void missed_upstream_survey(struct ingest *ingest);
+void expired_work_survey(struct ingest *ingest);
 // These two look at what has expired in the span (`since_ms`, `until_ms`] of wall time.
-void unstarted_runs_survey(struct api *api, int64_t since_ms, int64_t until_ms);
-void undelivered_causes_survey(struct api *api, int64_t since_ms, int64_t until_ms);
+void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms);
+void undelivered_causes_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms);
 
 #endif

@@ -13,6 +13,7 @@
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
+#include "node/core/runs/run_tally.h"
 #include "node/core/state/self.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/occurrence_id.h"
@@ -23,10 +24,10 @@
 enum { WAIT_MIN_MS = 2000, WAIT_MAX_MS = 60 * 1000, WATCH_MS = 3600 * 1000 };
 enum { STEP_LOCAL, STEP_FLEET }; // another owner may have raised the run already
 
-static struct job *find_job(const struct api *api, const struct ledger_occurrence *run)
+static struct job *find_job(const struct ingest *ingest, const struct ledger_occurrence *run)
 {
-    struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
-    return job && job->row && job->spec.fanout_kind && owner_is_replica(api->jobs, job) ? job : NULL;
+    struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
+    return job && job->row && job->spec.fanout_kind && owner_is_replica(ingest->jobs, job) ? job : NULL;
 }
 
 // Returns the attempt that has closed the run for tasks that failed or did not finish, if they have all
@@ -47,13 +48,13 @@ static const struct history_run *find_outdated(const struct history_item *run)
     return ok_count == (int64_t)run->task_count && ok_count >= total && total > 0 ? closed : NULL;
 }
 
-static void write_success(struct api *api, struct job *job, const struct history_item *run,
+static void write_success(struct ingest *ingest, struct job *job, const struct history_item *run,
                           const struct history_run *closed)
 {
-    const struct self *self = api->self;
+    const struct self *self = ingest->self;
     const struct ledger_occurrence occurrence = attempts_occurrence(run->job, run->incarnation, &run->key);
     const struct occurrence_id id = occurrence_id_of(&occurrence);
-    const struct run_outcome outcome = api_outcome_of(api, run);
+    const struct run_outcome outcome = tally_outcome(ingest, run);
     struct reason reason = run_outcome_explain(&outcome, reason_string(closed->reason, "unit").text);
     int64_t ended_ms = closed->ended_ms; // the catch-up window of the downstream jobs counts from the end
     for (size_t i = 1; i <= run->task_count; i++) {
@@ -68,7 +69,7 @@ static void write_success(struct api *api, struct job *job, const struct history
                                              run_id_of(&id, &self->id, self->generation, closed->attempt + 1),
                                          .attempt = closed->attempt + 1,
                                          .status = LEDGER_OK,
-                                         .files = task_index_store_run(&api->ledger->contents, job, run),
+                                         .files = task_index_store_run(&ingest->ledger->contents, job, run),
                                          .reason = reason.packed,
                                          .started_ms = closed->started_ms,
                                          .ended_ms = ended_ms,
@@ -76,22 +77,22 @@ static void write_success(struct api *api, struct job *job, const struct history
                                          .count = 1,
                                          .generation = self->generation,
                                          .definition = job->spec.definition_id};
-    ledger_writer_apply_result(api->jobs, job, &result, &self->id);
-    ledger_writer_write_result(api->ledger, &result);
-    subscriptions_result(&api->answers->watch, job, &result);
+    ledger_writer_apply_result(ingest->jobs, job, &result, &self->id);
+    ledger_writer_write_result(ingest->ledger, &result);
+    subscriptions_result(&ingest->answers->watch, job, &result);
 }
 
-static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {
     query->reach = inquiry->step == STEP_LOCAL ? QUERY_LOCAL : QUERY_FLEET;
-    return find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
+    return find_job(ingest, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
     const struct ledger_occurrence *of = &inquiry->subject;
     const struct attempts_key key = attempts_key_of(of, of->due_ms);
-    struct job *job = find_job(api, of);
+    struct job *job = find_job(ingest, of);
     for (size_t i = 0; job && i < answer->history.count; i++) {
         const struct history_item *run = &answer->history.items[i];
         const bool is_subject = strcmp(run->job, of->job) == 0 && run->incarnation == of->incarnation &&
@@ -100,10 +101,10 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
         if (!closed)
             continue;
         if (job->ownership.role != OWNER_STATE_OWNER)
-            return api->self->now_ms - inquiry->woken_ms < WATCH_MS ? INQUIRY_WAIT : INQUIRY_SETTLED;
+            return ingest->self->now_ms - inquiry->woken_ms < WATCH_MS ? INQUIRY_WAIT : INQUIRY_SETTLED;
         if (inquiry->step == STEP_LOCAL)
             return INQUIRY_ASK;
-        write_success(api, job, run, closed);
+        write_success(ingest, job, run, closed);
     }
     return INQUIRY_SETTLED;
 }

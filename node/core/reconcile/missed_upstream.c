@@ -55,97 +55,96 @@ static void add_recipient(struct self *self, const char *job, const struct node_
 }
 
 // Adds the nodes of `downstream` that have come into contact since the monotonic time `since_ms`.
-static void add_returned(struct api *api, const struct job *upstream, const struct job *downstream,
+static void add_returned(struct ingest *ingest, const struct job *upstream, const struct job *downstream,
                          int64_t since_ms)
 {
-    const struct contact_history *contacts = &api->fleet->contacts;
+    const struct contact_history *contacts = &ingest->fleet->contacts;
     const struct ledger_occurrence subject = inquiry_about(upstream->name);
-    struct inquiry *open = inquiry_find(api->self, INQUIRY_UPSTREAM, &subject);
+    struct inquiry *open = inquiry_find(ingest->self, INQUIRY_UPSTREAM, &subject);
     if (open) // a recipient may be back from an interruption that is too brief to count as an absence
-        inquiry_wake(api->self, open, INQUIRY_SYNC_MS);
+        inquiry_wake(ingest->self, open, INQUIRY_SYNC_MS);
     for (size_t i = 0; i < contacts->count; i++) {
         const struct contact_peer *peer = &contacts->peers[i];
-        if (peer->since_ms && peer->since_ms >= since_ms && jobs_runs_on(api->jobs, downstream, &peer->id))
-            add_recipient(api->self, upstream->name, &peer->id,
-                          contact_history_absence_start_ms(api->fleet, peer) - INQUIRY_SYNC_MS);
+        if (peer->since_ms && peer->since_ms >= since_ms && jobs_runs_on(ingest->jobs, downstream, &peer->id))
+            add_recipient(ingest->self, upstream->name, &peer->id,
+                          contact_history_absence_start_ms(ingest->fleet, peer) - INQUIRY_SYNC_MS);
     }
 }
 
-void missed_upstream_survey(struct api *api)
+void missed_upstream_survey(struct ingest *ingest)
 {
-    const struct completions *store = &api->ingest->sources->completions;
-    const int64_t since_ms = (int64_t)api->survey.contacts_ms;
-    if (api->survey.return_count == api->fleet->contacts.return_count ||
-        fleet_is_worker(api->fleet, &api->self->id))
+    const struct completions *store = &ingest->sources->completions;
+    const int64_t since_ms = (int64_t)ingest->self->inquiries.survey.contacts_ms;
+    if (ingest->self->inquiries.survey.return_count == ingest->fleet->contacts.return_count ||
+        fleet_is_worker(ingest->fleet, &ingest->self->id))
         return;
-    api->survey.return_count = api->fleet->contacts.return_count;
-    api->survey.contacts_ms = api->self->now_ms;
-    completions_refresh(api->ingest->sources);
+    ingest->self->inquiries.survey.return_count = ingest->fleet->contacts.return_count;
+    ingest->self->inquiries.survey.contacts_ms = ingest->self->now_ms;
+    completions_refresh(ingest->sources);
     for (size_t k = 0; k < store->downstream_count; k++) {
         const struct completions_downstream *downstream = &store->downstreams[k];
         if (!downstream->job->spec.is_per_node)
             continue;
-        JOBS_FOR_EACH (i, api->jobs) {
-            const struct job *job = api->jobs->items[i];
+        JOBS_FOR_EACH (i, ingest->jobs) {
+            const struct job *job = ingest->jobs->items[i];
             if (job->row && completions_follows(downstream, job->name, job->spec.is_hook))
-                add_returned(api, job, downstream->job, since_ms);
+                add_returned(ingest, job, downstream->job, since_ms);
         }
     }
 }
 
 // Returns the time for which the node has been in contact, or -1 if it is offline.
-static int64_t online_ms(const struct api *api, const struct node_id *node)
+static int64_t online_ms(const struct ingest *ingest, const struct node_id *node)
 {
-    return fleet_is_counted(api->fleet, node)
-               ? (int64_t)api->self->now_ms - contact_history_get(api->fleet, node).since_ms
+    return fleet_is_counted(ingest->fleet, node)
+               ? (int64_t)ingest->self->now_ms - contact_history_get(ingest->fleet, node).since_ms
                : -1;
 }
 
 // Drops the recipients that have been served or need nothing any more. Has the others served once they have
 // had the time to get the job table. Returns false if none has.
-static bool begin_pass(struct api *api, struct inquiry *inquiry)
+static bool begin_pass(struct ingest *ingest, struct inquiry *inquiry)
 {
     struct resend *resend = inquiry->detail;
     struct recipient *list = inquiry->list;
     size_t kept = 0;
     for (size_t i = 0; i < resend->count; i++) {
         const struct node_id id = list[i].id;
-        const int64_t window_ms =
-                          completions_resend_window_ms(api->ingest->sources, inquiry->subject.job, &id),
-                      back_ms = online_ms(api, &id);
-        if (!window_ms || (list[i].is_served && back_ms >= 0) || fleet_is_expelled(api->fleet, &id))
+        const int64_t window_ms = completions_resend_window_ms(ingest->sources, inquiry->subject.job, &id),
+                      back_ms = online_ms(ingest, &id);
+        if (!window_ms || (list[i].is_served && back_ms >= 0) || fleet_is_expelled(ingest->fleet, &id))
             continue;
-        const int64_t since_ms = MAX_OF(MAX_OF(list[i].since_ms, api->self->wall_ms - window_ms), 1);
+        const int64_t since_ms = MAX_OF(MAX_OF(list[i].since_ms, ingest->self->wall_ms - window_ms), 1);
         list[kept++] = (struct recipient){id, since_ms, back_ms >= INQUIRY_SYNC_MS};
         if (back_ms >= INQUIRY_SYNC_MS)
             resend->since_ms = resend->since_ms ? MIN_OF(resend->since_ms, since_ms) : since_ms;
         else if (back_ms >= 0)
-            inquiry_wake(api->self, inquiry, (uint64_t)(INQUIRY_SYNC_MS - back_ms));
+            inquiry_wake(ingest->self, inquiry, (uint64_t)(INQUIRY_SYNC_MS - back_ms));
     }
     resend->count = kept;
-    resend->until_ms = api->self->wall_ms;
+    resend->until_ms = ingest->self->wall_ms;
     return resend->since_ms > 0;
 }
 
-static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {
     struct resend *resend = inquiry->detail;
     struct recipient *list = inquiry->list;
     struct node_id awaited;
-    if (!resend->since_ms && !begin_pass(api, inquiry))
+    if (!resend->since_ms && !begin_pass(ingest, inquiry))
         return resend->count ? INQUIRY_WAIT : INQUIRY_SETTLED;
     // The list of unacknowledged records drops its oldest. Those that are only passed on have no disk write.
     // A node that never acknowledges slows the pass down, but does not stop it.
-    if (api->ledger->replication.count > REPLICATION_WAITING_COUNT_MAX / 2 &&
-        !replication_is_stored(api->ledger, 0, 0, &awaited) && ++resend->wait_count < WAIT_COUNT_MAX) {
-        inquiry_wake(api->self, inquiry, PAGE_MS);
+    if (ingest->ledger->replication.count > REPLICATION_WAITING_COUNT_MAX / 2 &&
+        !replication_is_stored(ingest->ledger, 0, 0, &awaited) && ++resend->wait_count < WAIT_COUNT_MAX) {
+        inquiry_wake(ingest->self, inquiry, PAGE_MS);
         return INQUIRY_WAIT;
     }
     resend->wait_count = 0;
     for (size_t i = 0; i < resend->count; i++)
-        list[i].is_served &= fleet_is_counted(api->fleet, &list[i].id);
-    const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
-    resend->is_replica = job && job->row && owner_is_replica(api->jobs, job);
+        list[i].is_served &= fleet_is_counted(ingest->fleet, &list[i].id);
+    const struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
+    resend->is_replica = job && job->row && owner_is_replica(ingest->jobs, job);
     *query = (struct inquiry_query){{.kind = EFFECT_QUERY_ENDED,
                                      .job = inquiry->subject.job,
                                      .since_ms = resend->since_ms,
@@ -155,7 +154,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     return INQUIRY_ASK;
 }
 
-static void on_row(struct api *api, struct inquiry *inquiry, const struct event_row *row)
+static void on_row(struct ingest *ingest, struct inquiry *inquiry, const struct event_row *row)
 {
     const struct resend *resend = inquiry->detail;
     const struct recipient *list = inquiry->list;
@@ -164,15 +163,15 @@ static void on_row(struct api *api, struct inquiry *inquiry, const struct event_
     for (size_t i = 0; i < resend->count; i++)
         if (list[i].is_served && row_written_ms(row) >= list[i].since_ms)
             nodes[count++] = list[i].id;
-    if (resend->is_replica || node_id_equal(&row->signer, &api->self->id))
-        completions_resend(api->ingest->sources, row, nodes, count);
+    if (resend->is_replica || node_id_equal(&row->signer, &ingest->self->id))
+        completions_resend(ingest->sources, row, nodes, count);
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
     struct resend *resend = inquiry->detail;
     resend->since_ms = answer->seek.next_ms;
-    inquiry_wake(api->self, inquiry, PAGE_MS);
+    inquiry_wake(ingest->self, inquiry, PAGE_MS);
     return INQUIRY_WAIT;
 }
 

@@ -63,92 +63,93 @@ void offline_tasks_note_claim(struct jobs *jobs, const struct job *job, const st
     of->run.target = (struct node_id){{0}};
 }
 
-static const struct job *job_of(const struct api *api, const struct offline_run *of)
+static const struct job *job_of(const struct ingest *ingest, const struct offline_run *of)
 {
-    const struct job *job = jobs_find_incarnation(api->jobs, of->run.job, of->run.incarnation);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, of->run.job, of->run.incarnation);
     return job && job->row ? job : NULL;
 }
 
 // Returns true if a pause or a cancellation covers the run.
-static bool is_excused(const struct api *api, const struct job *job, const struct inquiry_cause *cause)
+static bool is_excused(const struct ingest *ingest, const struct job *job, const struct inquiry_cause *cause)
 {
     const struct table_record *pause =
-        table_job_find_ended_pause(job->row, cause->at_ms, api->self->wall_ms, &(int64_t){0});
-    return inquiry_expiry_status(api, job, cause) != LEDGER_MISSED ||
+        table_job_find_ended_pause(job->row, cause->at_ms, ingest->self->wall_ms, &(int64_t){0});
+    return inquiry_expiry_status(ingest, job, cause) != LEDGER_MISSED ||
            (pause && stamp_wall_ms(pause->stamp) <= cause->at_ms);
 }
 
-static bool may_have_missed(const struct api *api, const struct job *job, const struct offline_run *of,
+static bool may_have_missed(const struct ingest *ingest, const struct job *job, const struct offline_run *of,
                             const struct node_id *node)
 {
     const struct job_node_outcomes *own = outcomes_find_node(job, node);
     if (own && (own->good_ms >= of->cause.at_ms || own->outage.due_ms > own->good_ms))
         return false;
-    const bool was_offline = of->is_dependent ? inquiry_was_offline(api, node, of->cause.at_ms)
-                                              : fleet_is_worker(api->fleet, node) &&
-                                                    inquiry_was_offline(api, node, of->cause.expires_ms);
-    return was_offline && !fleet_may_sleep(api->fleet, node) && jobs_runs_on(api->jobs, job, node);
+    const bool was_offline = of->is_dependent ? inquiry_was_offline(ingest, node, of->cause.at_ms)
+                                              : fleet_is_worker(ingest->fleet, node) &&
+                                                    inquiry_was_offline(ingest, node, of->cause.expires_ms);
+    return was_offline && !fleet_may_sleep(ingest->fleet, node) && jobs_runs_on(ingest->jobs, job, node);
 }
 
 // Returns the nodes that may need a record, as far as memory tells. The caller frees the array.
-static struct node_id *find_nodes(const struct api *api, const struct offline_run *of, size_t *ret_count)
+static struct node_id *find_nodes(const struct ingest *ingest, const struct offline_run *of,
+                                  size_t *ret_count)
 {
-    const struct job *job = job_of(api, of);
+    const struct job *job = job_of(ingest, of);
     size_t count = 0;
-    struct node_id *nodes = job && !is_excused(api, job, &of->cause)
-                                ? inquiry_find_expected(api, &of->run, &of->cause, &count)
+    struct node_id *nodes = job && !is_excused(ingest, job, &of->cause)
+                                ? inquiry_find_expected(ingest, &of->run, &of->cause, &count)
                                 : NULL;
     *ret_count = 0;
     for (size_t i = 0; i < count; i++)
-        if (may_have_missed(api, job, of, &nodes[i]))
+        if (may_have_missed(ingest, job, of, &nodes[i]))
             nodes[(*ret_count)++] = nodes[i];
     return nodes;
 }
 
 // Returns INQUIRY_ASK once this replica is to examine a dependent run.
-static enum inquiry_next_step await_turn(const struct api *api, struct inquiry *inquiry)
+static enum inquiry_next_step await_turn(const struct ingest *ingest, struct inquiry *inquiry)
 {
     const struct offline_run *of = inquiry->detail;
-    const struct job *job = job_of(api, of);
+    const struct job *job = job_of(ingest, of);
     struct owner_rank rank = {0};
     if (job)
-        owner_rank(api->jobs, job, NULL, 0, &rank);
+        owner_rank(ingest->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < rank.count; i++) {
-        const int64_t left_ms = of->cause.expires_ms + (int64_t)i * TURN_MS - api->self->wall_ms;
-        if (!node_id_equal(&rank.nodes[i], &api->self->id))
+        const int64_t left_ms = of->cause.expires_ms + (int64_t)i * TURN_MS - ingest->self->wall_ms;
+        if (!node_id_equal(&rank.nodes[i], &ingest->self->id))
             continue;
         if (left_ms < 0)
             return INQUIRY_ASK;
         // Opening it again keeps it, without the short pauses of INQUIRY_WAIT. The wall clock may be stepped.
-        inquiry_open(api->self, inquiry->kind, &inquiry->subject,
+        inquiry_open(ingest->self, inquiry->kind, &inquiry->subject,
                      (uint64_t)MIN_OF(left_ms + 1, (int64_t)SLEEP_MAX_MS), 0);
         break;
     }
     return INQUIRY_SETTLED;
 }
 
-static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct offline_run *of = inquiry->detail;
-    const struct inquiry_queue *tasks = &api->self->inquiries.queues[INQUIRY_CAUSE];
-    const enum inquiry_next_step turn = of->is_dependent ? await_turn(api, inquiry) : INQUIRY_ASK;
+    const struct inquiry_queue *tasks = &ingest->self->inquiries.queues[INQUIRY_CAUSE];
+    const enum inquiry_next_step turn = of->is_dependent ? await_turn(ingest, inquiry) : INQUIRY_ASK;
     size_t count = 0;
     if (turn != INQUIRY_ASK)
         return turn;
     // The tasks of one run are settled before the next run is read. Their records mostly make that needless.
     if (tasks->first || tasks->asking_count)
         return INQUIRY_WAIT;
-    free(find_nodes(api, of, &count));
+    free(find_nodes(ingest, of, &count));
     if (!count)
         return INQUIRY_SETTLED;
     query->filter.cause = of->run.cause;
     return of->cause.origin == INQUIRY_UNSEEN &&
-                   inquiry_awaits_replica(api->jobs, job_of(api, of), of->cause.at_ms)
+                   inquiry_awaits_replica(ingest->jobs, job_of(ingest, of), of->cause.at_ms)
                ? INQUIRY_WAIT
                : INQUIRY_ASK;
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
     CLEANUP(hash_index_deinit) struct hash_index recorded = {0};
     const struct offline_run *of = inquiry->detail;
@@ -158,11 +159,11 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
         return INQUIRY_WAIT;
     for (size_t i = 0; i < answer->history.count; i++)
         hash_index_put(&recorded, bytes_load(answer->history.items[i].key.target.b, 8), 1);
-    AUTO_FREE struct node_id *nodes = find_nodes(api, of, &count);
+    AUTO_FREE struct node_id *nodes = find_nodes(ingest, of, &count);
     for (size_t i = 0; i < count; i++) {
         task.target = nodes[i];
         if (!hash_index_get(&recorded, bytes_load(task.target.b, 8)))
-            inquiry_open_cause(api->self, &task, &of->cause, REASON_CONST(EXPIRED_WHILE_OFFLINE), 0);
+            inquiry_open_cause(ingest->self, &task, &of->cause, REASON_CONST(EXPIRED_WHILE_OFFLINE), 0);
     }
     return INQUIRY_SETTLED;
 }

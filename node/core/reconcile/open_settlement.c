@@ -45,9 +45,8 @@ static bool may_settle(const struct ingest *ingest, const struct job *job)
            owner_trusts_clock(ingest->jobs, job, &ingest->self->id);
 }
 
-void reconciler_review(struct api *api, struct job *job)
+void reconciler_review(struct ingest *ingest, struct job *job)
 {
-    struct ingest *ingest = api->ingest;
     if (evidence_refresh(ingest->jobs, job)) {
         open_review_soon(job);
         schedule_job(ingest->schedule, job); // a fixed-delay trigger may be due now
@@ -60,14 +59,14 @@ void reconciler_review(struct api *api, struct job *job)
     }
     open_tidy(ingest->jobs, job);
     for (const struct open_item *item; may_settle(ingest, job) && (item = open_next_item(job));) {
-        struct attempts_key key = open_key(api->jobs, job, item);
+        struct attempts_key key = open_key(ingest->jobs, job, item);
         key.due_ms = open_is_range(item) ? item->last_ms : 0;
         const struct ledger_occurrence subject = jobs_occurrence(job, &key);
         // The owner gets the records of events and run requests through takeovers and anti-entropy
         if (open_is_range(item) ||
-            (is_owner(job) ? evidence_at(api->jobs, job, item->first_ms) != EVIDENCE_AWAITED
-                           : api->self->wall_ms >= item->query_ms))
-            inquiry_open(api->self, INQUIRY_DOUBT, &subject, 0, 0);
+            (is_owner(job) ? evidence_at(ingest->jobs, job, item->first_ms) != EVIDENCE_AWAITED
+                           : ingest->self->wall_ms >= item->query_ms))
+            inquiry_open(ingest->self, INQUIRY_DOUBT, &subject, 0, 0);
     }
 }
 
@@ -245,36 +244,36 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
 // --- the rule ---
 
 // Returns the doubt, or NULL if it is gone or has to wait for the next review.
-static struct open_item *find_item(struct api *api, struct job *job, const struct ledger_occurrence *of)
+static struct open_item *find_item(struct ingest *ingest, struct job *job, const struct ledger_occurrence *of)
 {
-    if (!job || job->incarnation != of->incarnation || !may_settle(api->ingest, job))
+    if (!job || job->incarnation != of->incarnation || !may_settle(ingest, job))
         return NULL;
-    open_tidy(api->jobs, job);
+    open_tidy(ingest->jobs, job);
     return open_find(job, &(struct open_item){.schedule_version = of->schedule_version,
                                               .trigger = of->trigger,
                                               .cause = of->cause,
                                               .last_ms = of->due_ms});
 }
 
-static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    struct job *job = jobs_find(api->jobs, inquiry->subject.job);
-    const struct open_item *item = find_item(api, job, &inquiry->subject);
+    struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
+    const struct open_item *item = find_item(ingest, job, &inquiry->subject);
     if (!item)
         return INQUIRY_SETTLED;
-    if (job->spec.is_per_node && jobs_runs_on(api->jobs, job, &api->self->id))
+    if (job->spec.is_per_node && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
         query->reach = QUERY_OWN_TASKS;
     query->filter.since_ms = open_is_range(item) ? item->first_ms : 0;
     return INQUIRY_ASK;
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
-    struct job *job = jobs_find(api->jobs, inquiry->subject.job);
-    struct open_item *item = find_item(api, job, &inquiry->subject);
+    struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
+    struct open_item *item = find_item(ingest, job, &inquiry->subject);
     if (item) {
-        (open_is_range(item) ? settle_range : settle_cause)(api->ingest, job, item, answer);
-        schedule_job(api->ingest->schedule, job);
+        (open_is_range(item) ? settle_range : settle_cause)(ingest, job, item, answer);
+        schedule_job(ingest->schedule, job);
     }
     return INQUIRY_SETTLED;
 }

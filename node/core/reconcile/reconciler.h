@@ -25,20 +25,20 @@
 
 #include <stdbool.h>
 
-struct api;
+struct ingest;
 struct hash;
 struct job;
 
-void reconciler_init(struct api *api);
+void reconciler_init(struct ingest *ingest);
 // Looks for nodes that have departed or returned, and for causes that have expired. Call once
 // per second.
-void reconciler_survey(struct api *api);
+void reconciler_survey(struct ingest *ingest);
 // Returns false while work that has expired during an outage is being examined, so that its records must
 // stay.
-bool reconciler_may_prune(struct api *api);
+bool reconciler_may_prune(struct ingest *ingest);
 // Notes that this node has accepted the record from a client, and no peer has confirmed a copy.
-void reconciler_note_unconfirmed(struct api *api, const struct hash *record);
+void reconciler_note_unconfirmed(struct ingest *ingest, const struct hash *record);
 // Opens an inquiry for each of the job's doubts (job/open_occurrences.h), if a review is due.
-void reconciler_review(struct api *api, struct job *job);
+void reconciler_review(struct ingest *ingest, struct job *job);
 
 #endif

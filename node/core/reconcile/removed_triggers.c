@@ -96,11 +96,11 @@ void removed_triggers_load(struct jobs *jobs, const struct event_row *row)
 
 // Writes one row for the gap's due times up to `until_ms`. Returns false while an offline node may have run
 // them.
-static bool close_until(struct api *api, struct inquiry *inquiry, const struct job *former,
+static bool close_until(struct ingest *ingest, struct inquiry *inquiry, const struct job *former,
                         const struct due *due, int64_t until_ms)
 {
     struct gap *gap = inquiry->detail;
-    struct job *job = jobs_find_incarnation(api->jobs, former->name, former->incarnation);
+    struct job *job = jobs_find_incarnation(ingest->jobs, former->name, former->incarnation);
     struct reason doubt = {0};
     struct ledger_skip skip = {.occurrence = inquiry->subject,
                                .status = LEDGER_MISSED,
@@ -110,7 +110,7 @@ static bool close_until(struct api *api, struct inquiry *inquiry, const struct j
     if (!due_next(due, gap->after_ms, &skip.occurrence.due_ms) || skip.occurrence.due_ms > until_ms)
         return true;
     const bool has_evidence = job && job->row && job->spec.is_per_node == former->spec.is_per_node;
-    if (!inquiry_may_close(api->jobs, has_evidence ? job : former, skip.occurrence.due_ms, &doubt))
+    if (!inquiry_may_close(ingest->jobs, has_evidence ? job : former, skip.occurrence.due_ms, &doubt))
         return false;
     skip.count = due_count_between(due, gap->after_ms, until_ms, UINT32_MAX, &skip.last_due_ms);
     if (due_blackout_end_ms(due, skip.occurrence.due_ms) > skip.last_due_ms) {
@@ -120,13 +120,14 @@ static bool close_until(struct api *api, struct inquiry *inquiry, const struct j
         skip.status = LEDGER_LOST;
         skip.reason = doubt.packed;
     }
-    skip_write(api->runs, job, skip, (struct skip_options){0});
+    skip_write(ingest->runs, job, skip, (struct skip_options){0});
     gap->after_ms = skip.last_due_ms;
     return true;
 }
 
-static enum inquiry_next_step close_gaps(struct api *api, struct inquiry *inquiry, const struct job *former,
-                                         const struct due *due, const struct history *history)
+static enum inquiry_next_step close_gaps(struct ingest *ingest, struct inquiry *inquiry,
+                                         const struct job *former, const struct due *due,
+                                         const struct history *history)
 {
     struct gap *gap = inquiry->detail;
     const struct ledger_occurrence *of = &inquiry->subject;
@@ -135,20 +136,20 @@ static enum inquiry_next_step close_gaps(struct api *api, struct inquiry *inquir
         const struct history_item *row = &history->items[i];
         if (row->incarnation != of->incarnation || row->key.schedule_version != of->schedule_version ||
             row->key.trigger != of->trigger || run_kind_of_key(&row->key) != RUN_CALENDAR ||
-            row->last_due_ms > api->self->wall_ms + CLOCK_BACK_MS)
+            row->last_due_ms > ingest->self->wall_ms + CLOCK_BACK_MS)
             continue;
         end_ms = MAX_OF(end_ms, row->last_due_ms);
         if (!node_id_equal(&row->key.target, &of->target))
             continue;
-        if (!close_until(api, inquiry, former, due, row->key.due_ms - 1))
+        if (!close_until(ingest, inquiry, former, due, row->key.due_ms - 1))
             return INQUIRY_WAIT;
         gap->after_ms = MAX_OF(gap->after_ms, row->last_due_ms);
     }
-    return close_until(api, inquiry, former, due, end_ms) ? INQUIRY_SETTLED : INQUIRY_WAIT;
+    return close_until(ingest, inquiry, former, due, end_ms) ? INQUIRY_SETTLED : INQUIRY_WAIT;
 }
 
 // Returns INQUIRY_ASK if there is a gap and `answer` is NULL. Otherwise closes it.
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     const struct ledger_occurrence *of = &inquiry->subject;
@@ -156,42 +157,43 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     struct definition definition;
     struct due *due = NULL;
     int64_t due_ms;
-    gap->removal = find_removal(api->jobs, of);
+    gap->removal = find_removal(ingest->jobs, of);
     gap->after_ms = MAX_OF(gap->after_ms, answer ? answer->history_end.deleted_ms : 0);
     const struct table_record *record = gap->removal.definition;
     if (!record || gap->removal.at_ms == INT64_MAX ||
-        gap->removal.at_ms < jobs_retention(api->jobs, of->job).since_ms ||
-        quarantine_level_of(quarantine_find(&api->self->quarantine, &record->id.hash)))
+        gap->removal.at_ms < jobs_retention(ingest->jobs, of->job).since_ms ||
+        quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)))
         return INQUIRY_SETTLED;
     CLEANUP(quarantine_leave)
-    __attribute__((unused)) struct quarantine_scope scope =
-        quarantine_enter(&api->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash, record->stamp, of->job);
+    __attribute__((unused)) struct quarantine_scope scope = quarantine_enter(
+        &ingest->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash, record->stamp, of->job);
     table_record_definition(record, &arena, &definition);
     const struct job former = {.name = of->job,
                                .incarnation = of->incarnation,
                                .former = &definition,
                                .spec.signer = table_record_signer(record),
                                .spec.is_per_node = definition.spread == DEFINITION_SPREAD_ALL};
-    if (former.spec.is_per_node ? !jobs_runs_on(api->jobs, &former, &of->target)
+    if (former.spec.is_per_node ? !jobs_runs_on(ingest->jobs, &former, &of->target)
                                 : run_target_of(&of->target) != RUN_ANY_NODE)
         return INQUIRY_SETTLED;
-    const struct zone *zone =
-        due_needs_zone(&definition) ? zones_find(api->self, definition.zone, &(const char *){0}) : zone_utc();
-    api->self->effort.calendar_steps += due_compile_steps(&definition);
-    if (!zone || gap->removal.at_ms > api->self->wall_ms)
+    const struct zone *zone = due_needs_zone(&definition)
+                                  ? zones_find(ingest->self, definition.zone, &(const char *){0})
+                                  : zone_utc();
+    ingest->self->effort.calendar_steps += due_compile_steps(&definition);
+    if (!zone || gap->removal.at_ms > ingest->self->wall_ms)
         return INQUIRY_WAIT;
     enum inquiry_next_step next = INQUIRY_SETTLED;
     if (!due_open(&definition, trigger_position(&definition, of->trigger), zone, &due,
                   &(struct trigger_error){0}) &&
         due_next(due, gap->after_ms, &due_ms) && due_ms <= gap->removal.at_ms)
-        next = answer ? close_gaps(api, inquiry, &former, due, &answer->history) : INQUIRY_ASK;
+        next = answer ? close_gaps(ingest, inquiry, &former, due, &answer->history) : INQUIRY_ASK;
     due_free(due);
     return next;
 }
 
-static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    const enum inquiry_next_step next = judge(api, inquiry, NULL);
+    const enum inquiry_next_step next = judge(ingest, inquiry, NULL);
     const struct gap *gap = inquiry->detail;
     if (gap->removal.is_exact && run_target_of(&inquiry->subject.target) == RUN_ONE_NODE)
         query->reach = QUERY_LOCAL;

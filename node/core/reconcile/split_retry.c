@@ -1,7 +1,7 @@
 #include "node/core/reconcile/split_retry.h"
 
 #include "crdt/job_table.h"
-#include "node/core/api/api.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/ledger/history_rows.h"
@@ -32,9 +32,9 @@ static bool follows_only_success(const struct jobs *jobs, const struct history_i
     return false;
 }
 
-bool split_retry_is_possible(const struct api *api, const struct history_item *run)
+bool split_retry_is_possible(const struct ingest *ingest, const struct history_item *run)
 {
-    const struct table_run_request *row = jobs_find_request(api->jobs, &run->root.request);
+    const struct table_run_request *row = jobs_find_request(ingest->jobs, &run->root.request);
     bool lacks_tasks = false;
     for (size_t i = 1; row && i <= run->task_count; i++)
         lacks_tasks |= run[i].is_derived;
@@ -53,14 +53,14 @@ static bool has_completed_original(const struct history_item *task, const struct
            history_deciding_run(task)->started_ms >= request->not_before_ms;
 }
 
-bool split_retry_has_succeeded(const struct api *api, const struct history *history,
+bool split_retry_has_succeeded(const struct ingest *ingest, const struct history *history,
                                const struct history_item *run)
 {
-    const struct table_run_request *row = jobs_find_request(api->jobs, &run->root.request);
+    const struct table_run_request *row = jobs_find_request(ingest->jobs, &run->root.request);
     if (!row)
         return false;
     // With several paths, a task counts only if a skip record shows that it waited for a retry
-    const bool is_only_path = follows_only_success(api->jobs, run, &row->body);
+    const bool is_only_path = follows_only_success(ingest->jobs, run, &row->body);
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         bool is_ok = history_status(task) == LEDGER_OK;
         for (size_t i = 0; task->is_derived && !is_ok && i < history->count; i++) {

@@ -8,17 +8,17 @@
 
 #include <stdbool.h>
 
-struct api;
+struct ingest;
 struct history;
 struct history_item;
 
 // Both functions take a run of a per-node job from a grouped history (ledger/history_node_runs.h).
 
 // Returns true if the run lacks tasks that may have joined the original run.
-bool split_retry_is_possible(const struct api *api, const struct history_item *run);
+bool split_retry_is_possible(const struct ingest *ingest, const struct history_item *run);
 // Returns true if every node of `run` has succeeded, in `run` or in the original run. `history` must hold the
 // job's outcomes that share the root of `run`.
-bool split_retry_has_succeeded(const struct api *api, const struct history *history,
+bool split_retry_has_succeeded(const struct ingest *ingest, const struct history *history,
                                const struct history_item *run);
 
 #endif

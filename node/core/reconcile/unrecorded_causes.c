@@ -38,16 +38,16 @@ struct pacing {
 };
 
 // Returns the pacing of an expired event's trigger, or none for any other cause.
-static struct pacing pacing_of(const struct api *api, const struct inquiry *inquiry)
+static struct pacing pacing_of(const struct ingest *ingest, const struct inquiry *inquiry)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
-    const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
     if (!job || !job->row || !has_expired(cause))
         return (struct pacing){0};
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, &key);
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, ingest->jobs, job, &key);
     return trigger ? (struct pacing){(int64_t)trigger->throttle_ms,
                                      trigger->quiet_ms && cause->origin == INQUIRY_UNSEEN}
                    : (struct pacing){0};
@@ -65,51 +65,52 @@ static bool is_late(const struct inquiry_cause *cause)
 }
 
 // Returns true if a run for an event at the Unix time `earlier_ms` throttles the cause.
-static bool is_throttled_by(const struct api *api, const struct inquiry *inquiry, int64_t earlier_ms)
+static bool is_throttled_by(const struct ingest *ingest, const struct inquiry *inquiry, int64_t earlier_ms)
 {
     const struct inquiry_cause *cause = inquiry->detail;
-    return earlier_ms <= cause->at_ms && cause->at_ms - earlier_ms < pacing_of(api, inquiry).throttle_ms;
+    return earlier_ms <= cause->at_ms && cause->at_ms - earlier_ms < pacing_of(ingest, inquiry).throttle_ms;
 }
 
 // Returns true if a missed run throttles the cause, and no success has made up for that run. A storm thus
 // costs one record per period.
-static bool is_throttled_by_miss(const struct api *api, const struct job *job, const struct inquiry *inquiry)
+static bool is_throttled_by_miss(const struct ingest *ingest, const struct job *job,
+                                 const struct inquiry *inquiry)
 {
     const struct job_outcomes *outcomes = outcomes_of(job);
     bool is_throttled = run_target_of(&inquiry->subject.target) == RUN_ANY_NODE &&
-                        is_throttled_by(api, inquiry, outcomes->outage.due_ms);
+                        is_throttled_by(ingest, inquiry, outcomes->outage.due_ms);
     for (size_t i = 0; is_throttled && i < outcomes->node_count; i++)
         is_throttled = outcomes->nodes[i].good_ms < outcomes->outage.due_ms;
     return is_throttled;
 }
 
 // Returns false if the job runs on every node, and selected none at the time.
-static bool was_owed(const struct api *api, const struct job *job, const struct inquiry *inquiry)
+static bool was_owed(const struct ingest *ingest, const struct job *job, const struct inquiry *inquiry)
 {
     const struct inquiry_cause *cause = inquiry->detail;
     size_t count = 1;
     if (job->spec.is_per_node && run_target_of(&inquiry->subject.target) == RUN_ANY_NODE &&
         reason_code(inquiry->list) == REASON_EXPIRED_WHILE_OFFLINE)
-        free(inquiry_find_expected(api, &inquiry->subject, cause, &count));
+        free(inquiry_find_expected(ingest, &inquiry->subject, cause, &count));
     return count > 0;
 }
 
 // Returns true if the trigger has accepted a later event, which arose during this node's outage and outlasted
 // it. That event may end a series of which this node saw only the beginning, and gets a run or a record
 // itself.
-static bool has_successor(const struct api *api, const struct job *job, const struct inquiry *inquiry)
+static bool has_successor(const struct ingest *ingest, const struct job *job, const struct inquiry *inquiry)
 {
-    const struct self *self = api->self;
+    const struct self *self = ingest->self;
     const struct inquiry_cause *cause = inquiry->detail;
-    const struct definition *definition = jobs_definition(api->jobs, job);
-    if (!pacing_of(api, inquiry).may_be_debounced ||
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
+    if (!pacing_of(ingest, inquiry).may_be_debounced ||
         !jobs_find_trigger(job, inquiry->subject.schedule_version, inquiry->subject.trigger))
         return false;
     for (size_t i = self->events.count; i-- > 0;) {
         const struct event_set_item *later = self->events.items[i];
         const int64_t at_ms = stamp_wall_ms(later->stamp);
-        if (at_ms > cause->at_ms && inquiry_was_offline(api, &self->id, at_ms) &&
-            !inquiry_was_offline(api, &self->id, later->expires_ms) &&
+        if (at_ms > cause->at_ms && inquiry_was_offline(ingest, &self->id, at_ms) &&
+            !inquiry_was_offline(ingest, &self->id, later->expires_ms) &&
             event_trigger_matches(self, definition, trigger_by_number(definition, inquiry->subject.trigger),
                                   later))
             return true;
@@ -118,59 +119,59 @@ static bool has_successor(const struct api *api, const struct job *job, const st
 }
 
 // Most such causes have run, so the online nodes are asked before the offline ones are awaited.
-static enum inquiry_next_step examine_unseen(const struct api *api, const struct job *job,
+static enum inquiry_next_step examine_unseen(const struct ingest *ingest, const struct job *job,
                                              const struct inquiry *inquiry, struct reason *ret_doubt)
 {
     const struct inquiry_cause *cause = inquiry->detail;
-    if (has_successor(api, job, inquiry))
+    if (has_successor(ingest, job, inquiry))
         return INQUIRY_SETTLED;
     if (!cause->is_unrecorded || cause->condition == INQUIRY_IF_NOT_HERE)
         return INQUIRY_ASK;
-    if (inquiry_awaits_replica(api->jobs, job, cause->at_ms) ||
-        !inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt))
+    if (inquiry_awaits_replica(ingest->jobs, job, cause->at_ms) ||
+        !inquiry_may_close(ingest->jobs, job, cause->at_ms, ret_doubt))
         return INQUIRY_WAIT;
-    return was_owed(api, job, inquiry) ? INQUIRY_ASK : INQUIRY_SETTLED;
+    return was_owed(ingest, job, inquiry) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 
 // Returns INQUIRY_ASK if the cause needs a record, as far as memory tells. Sets `*ret_doubt` if it may have
 // run on a node that is gone.
-static enum inquiry_next_step examine(struct api *api, const struct inquiry *inquiry,
+static enum inquiry_next_step examine(struct ingest *ingest, const struct inquiry *inquiry,
                                       struct reason *ret_doubt)
 {
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
-    const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
-    if ((job && (attempts_is_handled(&job->attempts, &key) || is_throttled_by_miss(api, job, inquiry))) ||
-        cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
+    const struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
+    if ((job && (attempts_is_handled(&job->attempts, &key) || is_throttled_by_miss(ingest, job, inquiry))) ||
+        cause->since_ms < jobs_retention(ingest->jobs, run->job).since_ms)
         return INQUIRY_SETTLED;
-    if (cause->expires_ms > api->self->wall_ms) // the clock was ahead; the next expiry is surveyed again
+    if (cause->expires_ms > ingest->self->wall_ms) // the clock was ahead; the next expiry is surveyed again
         return INQUIRY_SETTLED;
     if (is_late(cause) && (!job || !job->row)) {
-        const struct table_job *row = jobs_row(api->jobs, run->job);
+        const struct table_job *row = jobs_row(ingest->jobs, run->job);
         return row && row->incarnation > run->incarnation ? INQUIRY_ASK : INQUIRY_SETTLED; // it was deleted
     }
     if (cause->origin == INQUIRY_UNSEEN)
-        return examine_unseen(api, job, inquiry, ret_doubt);
+        return examine_unseen(ingest, job, inquiry, ret_doubt);
     if (cause->origin == INQUIRY_UNCLAIMED)
-        return inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
+        return inquiry_may_close(ingest->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
     return INQUIRY_ASK;
 }
 
 // Returns `next`. If that ends the inquiry, deletes the run request that was kept for it.
-static enum inquiry_next_step conclude(struct api *api, const struct inquiry *inquiry,
+static enum inquiry_next_step conclude(struct ingest *ingest, const struct inquiry *inquiry,
                                        enum inquiry_next_step next)
 {
     const struct inquiry_cause *cause = inquiry->detail;
     if (next == INQUIRY_SETTLED && cause->request_stamp)
-        ingest_drop_record(api->ingest, &inquiry->subject.cause, cause->request_stamp);
+        ingest_drop_record(ingest, &inquiry->subject.cause, cause->request_stamp);
     return next;
 }
 
-static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct inquiry_cause *cause = inquiry->detail;
-    const struct pacing pacing = pacing_of(api, inquiry);
+    const struct pacing pacing = pacing_of(ingest, inquiry);
     if (has_expired(cause)) // the run may have thousands of other tasks
         query->filter.target = inquiry->subject.target;
     if (inquiry->step == PACING && !is_paced(pacing))
@@ -181,7 +182,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
             .job = inquiry->subject.job,
             .target = query->filter.target,
             .since_ms = MAX_OF(cause->at_ms - pacing.throttle_ms, 0),
-            .until_ms = pacing.may_be_debounced ? api->self->wall_ms : cause->at_ms,
+            .until_ms = pacing.may_be_debounced ? ingest->self->wall_ms : cause->at_ms,
             .limit = THROTTLE_RUN_COUNT};
     if (inquiry->step == LOCAL_COUNT || inquiry->step == FLEET_COUNT) {
         query->filter.kind = EFFECT_QUERY_DUE;
@@ -189,7 +190,8 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     }
     query->reach =
         inquiry->step < PACING || cause->condition == INQUIRY_IF_NOT_HERE ? QUERY_LOCAL : QUERY_FLEET;
-    return inquiry->step ? INQUIRY_ASK : conclude(api, inquiry, examine(api, inquiry, &(struct reason){0}));
+    return inquiry->step ? INQUIRY_ASK
+                         : conclude(ingest, inquiry, examine(ingest, inquiry, &(struct reason){0}));
 }
 
 // Returns true if the row is the cause's run or one of its tasks, or a count that covers it.
@@ -213,7 +215,8 @@ static bool is_about(const struct history_item *row, const struct ledger_occurre
 
 // Returns true if the row is an earlier run that throttles the cause, or that of a later event which may have
 // debounced it while this node was offline.
-static bool is_paced_by(const struct api *api, const struct inquiry *inquiry, const struct history_item *row)
+static bool is_paced_by(const struct ingest *ingest, const struct inquiry *inquiry,
+                        const struct history_item *row)
 {
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
@@ -221,28 +224,28 @@ static bool is_paced_by(const struct api *api, const struct inquiry *inquiry, co
         row->key.trigger != run->trigger)
         return false;
     if (row->root.time_ms <= cause->at_ms)
-        return row->run_count && is_throttled_by(api, inquiry, row->root.time_ms);
-    return pacing_of(api, inquiry).may_be_debounced &&
+        return row->run_count && is_throttled_by(ingest, inquiry, row->root.time_ms);
+    return pacing_of(ingest, inquiry).may_be_debounced &&
            reason_code(row->reason) != REASON_EXPIRED_WHILE_OFFLINE &&
-           inquiry_was_offline(api, &api->self->id, row->root.time_ms);
+           inquiry_was_offline(ingest, &ingest->self->id, row->root.time_ms);
 }
 
-static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *inquiry)
+static enum inquiry_next_step write_skip(struct ingest *ingest, const struct inquiry *inquiry)
 {
     struct inquiry_cause *cause = inquiry->detail;
-    struct job *job = jobs_find_incarnation(api->jobs, inquiry->subject.job, inquiry->subject.incarnation);
+    struct job *job = jobs_find_incarnation(ingest->jobs, inquiry->subject.job, inquiry->subject.incarnation);
     const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
     struct reason doubt = {0};
     cause->is_unrecorded = true;
-    const enum inquiry_next_step next = examine(api, inquiry, &doubt);
+    const enum inquiry_next_step next = examine(ingest, inquiry, &doubt);
     if (next != INQUIRY_ASK)
         return next;
     const bool is_lost = doubt.packed[0] && reason_class(inquiry->list) != REASON_CLASS_BLACKOUT;
     const enum ledger_status excuse =
-        cause->expires_ms && job && job->row ? inquiry_expiry_status(api, job, cause) : LEDGER_MISSED;
+        cause->expires_ms && job && job->row ? inquiry_expiry_status(ingest, job, cause) : LEDGER_MISSED;
     struct ledger_skip skip = {.occurrence = inquiry->subject,
                                .root = cause->root,
-                               .cause_record = cause_find_record(api->ingest->sources, &key),
+                               .cause_record = cause_find_record(ingest->sources, &key),
                                .triggered_ms = cause->at_ms,
                                .last_due_ms = key.due_ms,
                                .count = 1,
@@ -255,19 +258,19 @@ static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *
     }
     const bool is_inferred =
         cause->origin == INQUIRY_EXPIRED || (cause->origin == INQUIRY_UNSEEN && job && job->spec.is_per_node);
-    skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = is_inferred});
+    skip_write(ingest->runs, job, skip, (struct skip_options){.is_inferred = is_inferred});
     return INQUIRY_SETTLED;
 }
 
-static enum inquiry_next_step decide(struct api *api, const struct inquiry *inquiry,
+static enum inquiry_next_step decide(struct ingest *ingest, const struct inquiry *inquiry,
                                      const struct answer *answer)
 {
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
-    const struct pacing pacing = pacing_of(api, inquiry);
+    const struct pacing pacing = pacing_of(ingest, inquiry);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *row = &answer->history.items[i];
-        if (!is_paced_by(api, inquiry, row) && !is_about(row, run, cause))
+        if (!is_paced_by(ingest, inquiry, row) && !is_about(row, run, cause))
             continue;
         if (run_target_of(&run->target) == RUN_ANY_NODE || node_id_equal(&run->target, &row->key.target))
             return INQUIRY_SETTLED;
@@ -276,17 +279,17 @@ static enum inquiry_next_step decide(struct api *api, const struct inquiry *inqu
     // Other nodes may have dropped one that expired long ago.
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
     if (cause->since_ms <= answer->history_end.deleted_ms &&
-        (is_late(cause) || !cause_find_record(api->ingest->sources, &key).size))
+        (is_late(cause) || !cause_find_record(ingest->sources, &key).size))
         return INQUIRY_SETTLED;
     const enum step last = cause->condition != INQUIRY_IF_NOT_HERE ? FLEET_COUNT
                            : is_paced(pacing)                      ? PACING
                                                                    : LOCAL_COUNT;
-    return inquiry->step < last ? INQUIRY_ASK : write_skip(api, inquiry);
+    return inquiry->step < last ? INQUIRY_ASK : write_skip(ingest, inquiry);
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
-    return conclude(api, inquiry, decide(api, inquiry, answer));
+    return conclude(ingest, inquiry, decide(ingest, inquiry, answer));
 }
 
 const struct inquiry_rule CAUSE_RULE = {ask,

@@ -41,7 +41,7 @@ enum {
 };
 
 struct pass {
-    struct api *api;
+    struct ingest *ingest;
     int64_t since_ms, until_ms; // the span of wall time whose expiries are examined
     uint64_t turn_ms;           // delay of the next query that this node cannot answer itself
 };
@@ -60,7 +60,7 @@ static bool is_in_pass(const struct pass *pass, const struct event_set_item *eve
 // Returns true if any event has expired within the pass. Most passes end with this test.
 static bool has_expiries(const struct pass *pass)
 {
-    const struct self *self = pass->api->self;
+    const struct self *self = pass->ingest->self;
     for (size_t i = 0; i < self->events.count; i++)
         if (is_in_pass(pass, self->events.items[i]))
             return true;
@@ -68,22 +68,23 @@ static bool has_expiries(const struct pass *pass)
 }
 
 // Returns true if this node did not see the wall time `expires_ms` pass.
-static bool is_unseen(const struct api *api, int64_t expires_ms)
+static bool is_unseen(const struct ingest *ingest, int64_t expires_ms)
 {
-    return expires_ms < api->self->wall_ms - LATE_MS || inquiry_was_offline(api, &api->self->id, expires_ms);
+    return expires_ms < ingest->self->wall_ms - LATE_MS ||
+           inquiry_was_offline(ingest, &ingest->self->id, expires_ms);
 }
 
-static struct inquiry_cause describe(const struct api *api, const struct job *job,
+static struct inquiry_cause describe(const struct ingest *ingest, const struct job *job,
                                      const struct expired *cause)
 {
-    return (struct inquiry_cause){.root = cause_root(api->ingest->sources, job, &cause->key),
+    return (struct inquiry_cause){.root = cause_root(ingest->sources, job, &cause->key),
                                   .at_ms = cause->at_ms,
                                   .since_ms = cause->at_ms,
                                   .expires_ms = cause->expires_ms,
                                   .status = LEDGER_MISSED,
                                   .condition = INQUIRY_IF_NOWHERE,
-                                  .origin =
-                                      is_unseen(api, cause->expires_ms) ? INQUIRY_UNSEEN : INQUIRY_EXPIRED};
+                                  .origin = is_unseen(ingest, cause->expires_ms) ? INQUIRY_UNSEEN
+                                                                                 : INQUIRY_EXPIRED};
 }
 
 // Returns the delay of an inquiry. After an outage, edits and records have yet to arrive.
@@ -93,20 +94,20 @@ static uint64_t take_turn(struct pass *pass, const struct job *job, const struct
         return 0;
     if (job->evidence.replica_ms)
         return EVIDENCE_SYNC_MS;
-    pass->turn_ms += TURN_MS * gossip_members(pass->api->fleet->gossip)->count;
+    pass->turn_ms += TURN_MS * gossip_members(pass->ingest->fleet->gossip)->count;
     return EVIDENCE_SYNC_MS + pass->turn_ms;
 }
 
 static void inquire(struct pass *pass, const struct job *job, const struct expired *expired)
 {
-    struct api *api = pass->api;
+    struct ingest *ingest = pass->ingest;
     const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
-    struct inquiry_cause cause = describe(api, job, expired);
+    struct inquiry_cause cause = describe(ingest, job, expired);
     if (attempts_is_handled(&job->attempts, &expired->key))
         return;
-    if (fleet_is_worker(api->fleet, &api->self->id))
+    if (fleet_is_worker(ingest->fleet, &ingest->self->id))
         cause.condition = INQUIRY_IF_NOT_HERE;
-    inquiry_open_cause(api->self, &run, &cause,
+    inquiry_open_cause(ingest->self, &run, &cause,
                        expired->is_overtaken ? REASON_CONST(VERSION_UNUSABLE)
                                              : REASON_CONST(EXPIRED_WHILE_OFFLINE),
                        take_turn(pass, job, &cause));
@@ -115,19 +116,19 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
 // Has the tasks of offline workers recorded (offline_tasks.h).
 static void inquire_workers(struct pass *pass, const struct job *job, const struct expired *expired)
 {
-    struct api *api = pass->api;
+    struct ingest *ingest = pass->ingest;
     const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
-    const struct inquiry_cause cause = describe(api, job, expired);
-    offline_tasks_inquire(api->self, &run, &cause, take_turn(pass, job, &cause));
+    const struct inquiry_cause cause = describe(ingest, job, expired);
+    offline_tasks_inquire(ingest->self, &run, &cause, take_turn(pass, job, &cause));
 }
 
 // Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.
-static bool is_recorder(const struct api *api, const struct owner_rank *rank)
+static bool is_recorder(const struct ingest *ingest, const struct owner_rank *rank)
 {
     for (size_t i = 0; i < rank->count; i++) {
-        const struct directory_node *node = directory_find(&api->self->directory, &rank->nodes[i]);
-        if (!node || !fleet_is_old_peer(api->fleet, node))
-            return node_id_equal(&rank->nodes[i], &api->self->id);
+        const struct directory_node *node = directory_find(&ingest->self->directory, &rank->nodes[i]);
+        if (!node || !fleet_is_old_peer(ingest->fleet, node))
+            return node_id_equal(&rank->nodes[i], &ingest->self->id);
     }
     return false;
 }
@@ -136,23 +137,23 @@ static bool is_recorder(const struct api *api, const struct owner_rank *rank)
 // are not ranked, because one that has just returned lacks the cause.
 static void examine(struct pass *pass, const struct job *job, struct expired cause)
 {
-    const struct api *api = pass->api;
+    const struct ingest *ingest = pass->ingest;
     AUTO_FREE struct node_id *absent = NULL;
     size_t count = 0, capacity = 0;
     struct owner_rank rank = {0};
-    const bool is_late = is_unseen(api, cause.expires_ms);
+    const bool is_late = is_unseen(ingest, cause.expires_ms);
     const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;
-         !is_late && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));) {
-        if (!inquiry_was_offline(api, &node->id, cause.expires_ms)) {
+         !is_late && job->spec.is_per_node && (node = jobs_next_node(ingest->jobs, job, node));) {
+        if (!inquiry_was_offline(ingest, &node->id, cause.expires_ms)) {
             count = 0;
             break;
         }
         *APPEND(absent, count, capacity) = node->id;
     }
     if (!is_late)
-        owner_rank(api->jobs, job, absent, count, &rank);
-    if (!is_late && !is_recorder(api, &rank))
+        owner_rank(ingest->jobs, job, absent, count, &rank);
+    if (!is_late && !is_recorder(ingest, &rank))
         return;
     cause.is_overtaken &= !count; // the outage is the better explanation
     if (is_late || count || !is_shared)
@@ -167,27 +168,27 @@ static void examine_tasks(struct pass *pass, const struct job *job, const struct
 {
     for (size_t i = 0; i < request->target_count; i++) {
         task.key.target = request->targets[i];
-        task.is_overtaken = !jobs_runs_on(pass->api->jobs, job, &task.key.target);
-        if (task.is_overtaken || inquiry_was_offline(pass->api, &task.key.target, task.expires_ms))
+        task.is_overtaken = !jobs_runs_on(pass->ingest->jobs, job, &task.key.target);
+        if (task.is_overtaken || inquiry_was_offline(pass->ingest, &task.key.target, task.expires_ms))
             examine(pass, job, task);
     }
 }
 
 static void examine_request(struct pass *pass, const struct table_run_request *row)
 {
-    const struct api *api = pass->api;
+    const struct ingest *ingest = pass->ingest;
     const struct run_request *request = &row->body;
     char name[NAME_JOB_SIZE];
     recovery_request_job(request, name);
-    const struct job *job = jobs_find_incarnation(api->jobs, name, request->incarnation);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, name, request->incarnation);
     if (!job || !job->row || request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row))
         return;
-    JOBS_WORK_ON(api->jobs, job);
+    JOBS_WORK_ON(ingest->jobs, job);
     const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
                                   MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
                                   request->not_after_ms,
-                                  run_version_is_overtaken(api->jobs, job, request)};
-    if (transient_is_job(name) && is_unseen(api, cause.expires_ms)) // `status` lists it without a record
+                                  run_version_is_overtaken(ingest->jobs, job, request)};
+    if (transient_is_job(name) && is_unseen(ingest, cause.expires_ms)) // `status` lists it without a record
         return;
     if (!cause.is_overtaken && job->spec.is_per_node && request->target_count && !transient_is_job(name))
         examine_tasks(pass, job, request, cause);
@@ -195,41 +196,41 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
         examine(pass, job, cause);
 }
 
-static bool is_due(const struct api *api, const struct job *job, uint16_t index,
+static bool is_due(const struct ingest *ingest, const struct job *job, uint16_t index,
                    const struct event_set_item *event)
 {
-    const struct definition *definition = jobs_definition(api->jobs, job);
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
     const struct definition_trigger *trigger = trigger_by_number(definition, index);
     return trigger->kind == DEFINITION_EVENT && event->stamp > jobs_since(job, index) &&
-           event_trigger_matches(api->self, definition, trigger, event) &&
+           event_trigger_matches(ingest->self, definition, trigger, event) &&
            !blackout_reason(job, index, stamp_wall_ms(event->stamp)) &&
-           !event_trigger_is_debounced(api->jobs, job, index, event, 0);
+           !event_trigger_is_debounced(ingest->jobs, job, index, event, 0);
 }
 
 // Examines this node's own task, which is all that a worker can record.
 static void examine_own(struct pass *pass, const struct job *job, struct expired cause)
 {
-    const struct api *api = pass->api;
-    const int64_t since_ms = MAX_OF(cause_earliest_ms(api->jobs, job),
-                                    stamp_wall_ms(jobs_definition(api->jobs, job)->nodes_since));
-    cause.key.target = jobs_target(api->jobs, job);
-    if (is_unseen(api, cause.expires_ms) && jobs_may_own(api->jobs, job, &api->self->id) &&
+    const struct ingest *ingest = pass->ingest;
+    const int64_t since_ms = MAX_OF(cause_earliest_ms(ingest->jobs, job),
+                                    stamp_wall_ms(jobs_definition(ingest->jobs, job)->nodes_since));
+    cause.key.target = jobs_target(ingest->jobs, job);
+    if (is_unseen(ingest, cause.expires_ms) && jobs_may_own(ingest->jobs, job, &ingest->self->id) &&
         cause.at_ms >= since_ms)
         inquire(pass, job, &cause);
 }
 
 static void examine_events(struct pass *pass, const struct job *job, bool is_worker)
 {
-    const struct api *api = pass->api;
-    for (size_t i = 0; job->row && job->spec.has_event_trigger && i < api->self->events.count; i++) {
-        const struct event_set_item *event = api->self->events.items[i];
-        if (!is_in_pass(pass, event) || !(job->spec.is_per_node || is_unseen(api, event->expires_ms)))
+    const struct ingest *ingest = pass->ingest;
+    for (size_t i = 0; job->row && job->spec.has_event_trigger && i < ingest->self->events.count; i++) {
+        const struct event_set_item *event = ingest->self->events.items[i];
+        if (!is_in_pass(pass, event) || !(job->spec.is_per_node || is_unseen(ingest, event->expires_ms)))
             continue;
         struct expired cause = {
             {.cause = event->id.hash}, stamp_wall_ms(event->stamp), event->expires_ms, false};
         for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
             cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
-            if (!is_due(api, job, cause.key.trigger, event))
+            if (!is_due(ingest, job, cause.key.trigger, event))
                 continue;
             if (!is_worker)
                 examine(pass, job, cause);
@@ -239,14 +240,14 @@ static void examine_events(struct pass *pass, const struct job *job, bool is_wor
     }
 }
 
-void unstarted_runs_survey(struct api *api, int64_t since_ms, int64_t until_ms)
+void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms)
 {
-    struct pass pass = {api, since_ms, until_ms, 0};
-    const bool is_worker = fleet_is_worker(api->fleet, &api->self->id);
+    struct pass pass = {ingest, since_ms, until_ms, 0};
+    const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id);
     for (const struct table_run_request *row = NULL;
-         !is_worker && (row = table_next_expiring(&api->self->table, since_ms, until_ms, row));)
+         !is_worker && (row = table_next_expiring(&ingest->self->table, since_ms, until_ms, row));)
         examine_request(&pass, row);
     if (has_expiries(&pass))
-        JOBS_FOR_EACH (i, api->jobs)
-            examine_events(&pass, api->jobs->items[i], is_worker);
+        JOBS_FOR_EACH (i, ingest->jobs)
+            examine_events(&pass, ingest->jobs->items[i], is_worker);
 }

@@ -57,6 +57,17 @@ struct inquiry_queue { // of one kind
     uint64_t rest_ms;           // monotonic time before which no further query starts
 };
 
+struct inquiry_survey {                 // what reconcile/reconciler.h has last seen
+    uint64_t scan_ms;                   // monotonic time of the next look at all nodes
+    uint64_t returned_ms;               // monotonic time at which a return was last noticed
+    uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
+    size_t departed_count;
+    int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked
+    size_t checking_count; // of those, the jobs whose history is still being read
+};
+
+#define INQUIRY_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed.stamp`
+
 struct inquiries {
     struct tree all; // owns them; ordered by kind and subject
     struct inquiry_queue queues[INQUIRY_KIND_COUNT];
@@ -66,6 +77,11 @@ struct inquiries {
     // Events and run requests that expired up to this wall time have their inquiries. Later ones must not be
     // pruned.
     int64_t surveyed_ms;
+    struct inquiry_survey survey;
+    struct {               // the events and run requests that this node has accepted without a copy on a peer
+        uint64_t stamp;    // of the earliest, or 0
+        uint64_t noted_ms; // monotonic time of the latest
+    } unconfirmed;
 };
 
 // The detail of INQUIRY_CAUSE: the skip record to write if the run has no record.

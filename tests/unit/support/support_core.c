@@ -85,7 +85,7 @@ static void connect(struct support_core *core)
                                        .permits = &core->permits};
     triggers_init(&core->schedule);
     connect_upper(core);
-    reconciler_init(&core->api);
+    reconciler_init(&core->ingest);
     core->answers.on_continue = api_continue_request;
     core->answers.check_peers = peer_reply_check;
     core->answers.context = &core->api;

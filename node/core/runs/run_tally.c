@@ -1,10 +1,4 @@
-// api_node_runs.c - the outcome of a run in the history, including one of a job that runs on every node.
-//
-// Such a run has no owner that lists its tasks. It consists of the nodes that wrote a record for it, and of
-// those that the job selected when the run began and that still have the labels. That also holds for a run
-// from before an edit of the triggers or the selector, as long as the replaced version is known. A worker
-// gets no records of other nodes' tasks, and so expects only its own.
-#include "node/core/api/api.h"
+#include "node/core/runs/run_tally.h"
 
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
@@ -44,10 +38,45 @@ enum {
 };
 
 // Returns the row's job if it still runs on every node, otherwise NULL.
-static const struct job *find_job(const struct api *api, const struct history_item *row)
+static const struct job *find_job(const struct ingest *ingest, const struct history_item *row)
 {
-    const struct job *job = jobs_find_incarnation(api->jobs, row->job, row->incarnation);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, row->job, row->incarnation);
     return job && job->row && job->spec.is_per_node ? job : NULL;
+}
+
+const struct due *tally_find_trigger(const void *context, const struct history_item *due)
+{
+    const struct job *job =
+        jobs_find_incarnation(((const struct ingest *)context)->jobs, due->job, due->incarnation);
+    const struct trigger_state *state =
+        job ? jobs_find_trigger(job, due->key.schedule_version, due->key.trigger) : NULL;
+    return state ? state->compiled : NULL;
+}
+
+// Returns false if a history entry contradicts its job: it is for one specific node although the job runs
+// once per fleet, or the reverse. Only a malicious node writes such entries. They never get a result
+// (ingest/ledger_apply.c), and would be displayed as a run with several tasks.
+static bool is_plausible(const void *ingest, const struct history_item *due)
+{
+    const struct job *job =
+        jobs_find_incarnation(((const struct ingest *)ingest)->jobs, due->job, due->incarnation);
+    if (!job || !jobs_find_trigger(job, due->key.schedule_version, due->key.trigger))
+        return true;
+    bool is_for_any = run_target_of(&due->key.target) == RUN_ANY_NODE || jobs_is_task(job, &due->key.target);
+    return due->is_derived || run_kind_of_key(&due->key) != RUN_CALENDAR ||
+           job->spec.is_per_node != is_for_any;
+}
+
+void tally_split(const struct ingest *ingest, struct history *history)
+{
+    history_keep(history, is_plausible, ingest);
+    history_split(history, tally_find_trigger, ingest);
+}
+
+void tally_clip(const struct ingest *ingest, struct history *history, int64_t after_ms, int64_t until_ms)
+{
+    tally_split(ingest, history);
+    history_clip(history, tally_find_trigger, ingest, after_ms, until_ms);
 }
 
 struct firing {
@@ -60,16 +89,16 @@ struct firing {
     } scope;
 };
 
-static struct firing firing_of(const struct api *api, const struct history_item *row)
+static struct firing firing_of(const struct ingest *ingest, const struct history_item *row)
 {
-    const struct job *job = find_job(api, row);
+    const struct job *job = find_job(ingest, row);
     const struct attempts_key *key = &row->key;
     const int64_t at_ms = history_time_ms(row);
     const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, ON_ONE_NODE};
     if (!job)
         return separate;
     if (key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL) {
-        const struct table_run_request *request = jobs_find_request(api->jobs, &key->cause);
+        const struct table_run_request *request = jobs_find_request(ingest->jobs, &key->cause);
         if (request)
             return (struct firing){stamp_wall_ms(request->body.stamp), request->body.not_after_ms + GRACE_MS,
                                    ON_ALL_NODES};
@@ -77,7 +106,7 @@ static struct firing firing_of(const struct api *api, const struct history_item 
         return (struct firing){at_ms, separate.deadline_ms, key->due_ms ? ON_ONE_NODE : ON_ALL_NODES};
     }
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, key);
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, ingest->jobs, job, key);
     if (!trigger || version.definition->spread != DEFINITION_SPREAD_ALL)
         return separate;
     // After an edit of the triggers, a task can still start only if its upstream task ends later.
@@ -91,10 +120,10 @@ static struct firing firing_of(const struct api *api, const struct history_item 
     const struct due *calendar = is_current ? job->triggers[key->trigger].compiled : NULL;
     if (key->due_ms && !(calendar && due_is(calendar, key->due_ms)))
         return separate;
-    const int64_t latest_ms = is_current ? misfire_latest_ms(api->ingest->schedule, job, key) : INT64_MAX;
+    const int64_t latest_ms = is_current ? misfire_latest_ms(ingest->schedule, job, key) : INT64_MAX;
     if (latest_ms != INT64_MAX)
         return (struct firing){at_ms, latest_ms, ON_ALL_NODES};
-    const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
+    const struct event_set_item *event = event_set_find(&ingest->self->events, &key->cause);
     // An event that this node lacks has expired, or has yet to arrive. The root has its time.
     if (trigger->kind == DEFINITION_EVENT)
         return (struct firing){event               ? stamp_wall_ms(event->stamp)
@@ -105,18 +134,18 @@ static struct firing firing_of(const struct api *api, const struct history_item 
                                                                          : ON_ALL_NODES};
     // A job that waits for a failure starts only on the nodes where that happened.
     return (struct firing){
-        at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(api->jobs), closed_ms),
+        at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
         trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK ? ON_ALL_NODES
                                                                                            : ON_ONE_NODE};
 }
 
-int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run)
+int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)
 {
-    return firing_of(api, run).deadline_ms;
+    return firing_of(ingest, run).deadline_ms;
 }
 
 struct grouping {
-    const struct api *api;
+    const struct ingest *ingest;
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
     bool expects_paced;
@@ -139,56 +168,58 @@ static bool has_ok_summary(const struct answer *answer, const struct history_ite
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
 {
     const struct grouping *grouping = context;
-    const struct api *api = grouping->api;
-    const struct firing firing = firing_of(api, run);
+    const struct ingest *ingest = grouping->ingest;
+    const struct firing firing = firing_of(ingest, run);
     const bool is_shared = firing.scope >= (grouping->expects_paced ? ON_ALL_UNLESS_PACED : ON_ALL_NODES);
-    const struct job *job = is_shared ? find_job(api, run) : NULL;
+    const struct job *job = is_shared ? find_job(ingest, run) : NULL;
     struct node_id *ids = NULL;
     size_t capacity = 0;
     *ret_count = 0;
     if (!job || firing.at_ms <= grouping->complete_ms)
         return NULL;
-    const struct table_run_request *targeted = jobs_find_request(api->jobs, &run->root.request);
+    const struct table_run_request *targeted = jobs_find_request(ingest->jobs, &run->root.request);
     if (ledger_root_is_targeted(&run->root) && !targeted) // the request, which names the nodes, has expired
         return NULL;
     if (targeted && run_request_is_retry(&targeted->body) && has_ok_summary(grouping->answer, run))
         return NULL;
-    struct jobs_reach reach = jobs_reach_of(api->jobs, job);
-    const struct definition *definition = jobs_definition(api->jobs, job);
+    struct jobs_reach reach = jobs_reach_of(ingest->jobs, job);
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
     CLEANUP(run_version_deinit) struct run_version selecting = {0};
     if (firing.at_ms < stamp_wall_ms(definition->nodes_since)) {
-        if (!run_version_init_at(&selecting, api->jobs, job, firing.at_ms) ||
+        if (!run_version_init_at(&selecting, ingest->jobs, job, firing.at_ms) ||
             selecting.definition->spread != DEFINITION_SPREAD_ALL ||
             firing.at_ms < stamp_wall_ms(selecting.definition->nodes_since))
             return NULL;
         reach.definition = definition = selecting.definition;
     }
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, &run->key);
+    const struct definition_trigger *trigger =
+        run_version_init_trigger(&version, ingest->jobs, job, &run->key);
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
     const struct targeted_step step = {job, trigger, !run_version_is_of_schedule(job, &run->key)};
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
-            (!grouping->is_own_only || node_id_equal(&node->id, &api->self->id)) &&
-            !(may_be_local && local_cause_find_origin(api->jobs, job, trigger, &node->id)) &&
-            fleet_state_of(api->fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(api->fleet, node) &&
-            directory_node_joined_ms(node) <= firing.at_ms &&
+            (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
+            !(may_be_local && local_cause_find_origin(ingest->jobs, job, trigger, &node->id)) &&
+            fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
+            !fleet_is_obsolete(ingest->fleet, node) && directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
-            placement_allows(api->jobs, &run->key, &node->id) &&
+            placement_allows(ingest->jobs, &run->key, &node->id) &&
             (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
-             targeted_chain_share(api->jobs, &run->root, &step, &node->id) == TARGETED_INCLUDED))
+             targeted_chain_share(ingest->jobs, &run->root, &step, &node->id) == TARGETED_INCLUDED))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }
 
-struct node_id *api_find_expected(const struct api *api, const struct history_item *run, size_t *ret_count)
+struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
+                                    size_t *ret_count)
 {
-    return find_expected(&(struct grouping){api, .expects_paced = true}, run, ret_count);
+    return find_expected(&(struct grouping){ingest, .expects_paced = true}, run, ret_count);
 }
 
 static bool is_per_node(const void *context, const struct history_item *row)
 {
-    const struct jobs *jobs = ((const struct grouping *)context)->api->jobs;
+    const struct jobs *jobs = ((const struct grouping *)context)->ingest->jobs;
     const struct job *job = jobs_find(jobs, row->job);
     if (!jobs_is_task(job, &row->key.target))
         return true;
@@ -199,96 +230,73 @@ static bool is_per_node(const void *context, const struct history_item *row)
 
 static const struct due *find_trigger(const void *context, const struct history_item *row)
 {
-    const struct api *api = ((const struct grouping *)context)->api;
-    return find_job(api, row) ? api_find_trigger(api, row) : NULL;
+    const struct ingest *ingest = ((const struct grouping *)context)->ingest;
+    return find_job(ingest, row) ? tally_find_trigger(ingest, row) : NULL;
 }
 
-void api_group_history(const struct api *api, const struct answer *answer, struct history *history,
-                       const struct history_item *wanted)
+void tally_group(const struct ingest *ingest, const struct answer *answer, struct history *history,
+                 const struct history_item *wanted)
 {
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {
-        api, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-        !wanted && fleet_is_worker(api->fleet, &api->self->id), .answer = answer};
+        ingest, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
+        !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id), .answer = answer};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
 }
 
-void api_group_own_tasks(const struct api *api, struct answer *answer)
+void tally_group_own(const struct ingest *ingest, struct answer *answer)
 {
-    const struct grouping grouping = {api, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
+    const struct grouping grouping = {ingest, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
                                       .is_own_only = true, .expects_paced = true, .answer = answer};
     history_group_nodes(&answer->history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, NULL});
 }
 
-uint32_t api_count_offline(const struct api *api, const struct job *job)
-{
-    uint32_t count = 0;
-    if (fleet_is_worker(api->fleet, &api->self->id))
-        return 0;
-    for (const struct directory_node *node = NULL;
-         job->row && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));)
-        count += fleet_is_offline(api->fleet, &node->id);
-    return count;
-}
-
-const struct job *api_find_with_offline(const struct api *api, const struct answer *answer, const char *after)
-{
-    for (size_t i = jobs_count_up_to(api->jobs, after);
-         answer->failed && !answer->local && i < api->jobs->count; i++) {
-        const struct job *job = api->jobs->items[i];
-        if ((answer->job[0] ? strcmp(answer->job, job->name) == 0 : !transient_is_job(job->name)) &&
-            api_count_offline(api, job))
-            return job;
-    }
-    return NULL;
-}
-
 // Returns true if the row's unfinished attempt will never get a result, because its node was expelled.
-static bool is_abandoned(const struct api *api, const struct history_item *row)
+static bool is_abandoned(const struct ingest *ingest, const struct history_item *row)
 {
     const struct history_run *run = history_deciding_run(row);
     return run && run->status == LEDGER_OPEN && !run->is_live &&
-           fleet_is_expelled(api->fleet, &run->executor) &&
-           api->self->wall_ms - history_time_ms(row) > ABANDONED_MS;
+           fleet_is_expelled(ingest->fleet, &run->executor) &&
+           ingest->self->wall_ms - history_time_ms(row) > ABANDONED_MS;
 }
 
 // Returns true if the node is one of many workers and has just returned, so that its records may be on their
 // way.
-static bool may_deliver(const struct api *api, const struct node_id *node)
+static bool may_deliver(const struct ingest *ingest, const struct node_id *node)
 {
-    return fleet_is_attached(api->fleet, node) && evidence_is_delivering(api->jobs, node) &&
-           worker_are_many(api->jobs, NULL);
+    return fleet_is_attached(ingest->fleet, node) && evidence_is_delivering(ingest->jobs, node) &&
+           worker_are_many(ingest->jobs, NULL);
 }
 
-struct run_task api_task_of(const struct api *api, const struct history_item *row)
+struct run_task tally_task(const struct ingest *ingest, const struct history_item *row)
 {
-    const struct job *job = jobs_find(api->jobs, row->job);
-    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
-    struct run_task task = run_task_of_history(definition, row, api->self->wall_ms);
+    const struct job *job = jobs_find(ingest->jobs, row->job);
+    const struct definition *definition = job ? jobs_definition(ingest->jobs, job) : NULL;
+    struct run_task task = run_task_of_history(definition, row, ingest->self->wall_ms);
     const struct node_id *node = &row->key.target;
-    if (task.status == LEDGER_OPEN && is_abandoned(api, row))
+    if (task.status == LEDGER_OPEN && is_abandoned(ingest, row))
         return (struct run_task){.status = LEDGER_LOST};
     if (task.status != LEDGER_OPEN || run_target_of(node) == RUN_ANY_NODE || jobs_is_task(job, node))
         return task;
-    task.is_offline = fleet_is_offline(api->fleet, node);
-    if (fleet_is_expelled(api->fleet, node))
+    task.is_offline = fleet_is_offline(ingest->fleet, node);
+    if (fleet_is_expelled(ingest->fleet, node))
         task.status = LEDGER_LOST;
-    else if (row->is_derived && !task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, row) &&
-             !may_deliver(api, node))
+    else if (row->is_derived && !task.is_offline && ingest->self->wall_ms > tally_deadline_ms(ingest, row) &&
+             !may_deliver(ingest, node))
         task.status = LEDGER_MISSED;
     return task;
 }
 
-struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run)
+struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run)
 {
     struct run_outcome outcome = {0};
     if (!run->task_count)
-        run_outcome_add(&outcome, api_task_of(api, run));
+        run_outcome_add(&outcome, tally_task(ingest, run));
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
         if (task->run_count ||
             reason_code(task->reason) != REASON_REQUESTED_NODES_UNKNOWN) // else none may be owed
-            run_outcome_add(&outcome, api_task_of(api, task));
+            run_outcome_add(&outcome, tally_task(ingest, task));
     return outcome;
 }
