@@ -1,5 +1,6 @@
 #include "node/ledger/history_node_runs.h"
 
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/spread_settings.h"
 
@@ -31,6 +32,8 @@ static void add_derived(struct history *history, const struct history_item *like
                                .last_due_ms = like->key.due_ms,
                                .count = 1,
                                .at_ms = history_time_ms(like),
+                               .deadline_ms = like->deadline_ms,
+                               .is_excused = like->is_excused,
                                .is_derived = true};
     row.key.target = target;
     memcpy(row.job, like->job, sizeof row.job);
@@ -65,12 +68,28 @@ static int compare_target(const void *id, const void *row)
 // The history must be sorted by run.
 static void add_absent_tasks(struct history *history, size_t at, const struct history_nodes *nodes)
 {
+    struct history_item *row = &history->items[at];
+    const size_t found =
+        hash_index_get(&history->record_index, attempts_key_hash(row->job, row->incarnation, &row->key));
+    struct history_record record = found && history_time_ms(row) > nodes->complete_ms
+                                       ? history->records[found - 1]
+                                       : (struct history_record){0};
+    row->deadline_ms = record.deadline_ms;
+    row->is_excused = record.is_excused;
+    if (record.is_paced &&
+        (nodes->wanted || nodes->wall_ms <= record.deadline_ms)) // nothing waits for such nodes
+        record.count = 0;
     size_t count = 0;
-    AUTO_FREE struct node_id *expected = nodes->find_expected(nodes->context, &history->items[at], &count);
-    for (size_t i = 0; i < count; i++) {
+    AUTO_FREE struct node_id *expected =
+        row->is_derived ? nodes->find_expected(nodes->context, row, &count) : NULL;
+    for (size_t i = 0; i < record.count + count; i++) {
         const struct history_item *run = &history->items[at];
-        if (!bsearch(&expected[i], run + 1, run->task_count, sizeof *run, compare_target))
-            add_derived(history, run, expected[i]);
+        const struct node_id *node = i < record.count ? &record.nodes[i] : &expected[i - record.count];
+        if (i >= record.count &&
+            sorted_find(SORTED(record.nodes, record.count, sorted_by_node), node, &(size_t){0}))
+            continue;
+        if (!bsearch(node, run + 1, run->task_count, sizeof *run, compare_target))
+            add_derived(history, run, *node);
     }
 }
 
@@ -80,11 +99,11 @@ void history_group_nodes(struct history *history, const struct history_nodes *no
     history_sort_by_run(history);
     const size_t recorded_count = history->count;
     add_runs(history, nodes);
-    if (history->count > recorded_count) {
+    if (history->count > recorded_count || history->record_count) {
         history_isolate(history, recorded_count, nodes->find_trigger, nodes->context);
         history_sort_by_run(history);
         for (size_t i = history->count; i-- > 0;)
-            if (history->items[i].is_derived && !history->items[i].is_task)
+            if (run_target_of(&history->items[i].key.target) == RUN_ANY_NODE)
                 add_absent_tasks(history, i, nodes);
         history_sort_by_run(history);
         history_keep(history, is_not_lone_run, nodes->wanted);

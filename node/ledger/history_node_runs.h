@@ -11,9 +11,12 @@ struct history_nodes {
     const void *context;
     history_find_trigger *find_trigger;
     history_filter *is_per_node; // false for a row of a rolling job, whose run has records of its own
-    // Returns the nodes that should have a task in `run`, as an array that the caller frees.
+    // Returns nodes that should have a task in `run`, besides those of its record, as an array that the
+    // caller frees.
     struct node_id *(*find_expected)(const void *context, const struct history_item *run, size_t *ret_count);
     const struct history_item *wanted; // a run to list even if it has fewer than two tasks, or NULL
+    int64_t complete_ms; // tasks of runs up to this Unix time may be missing, so run records do not apply
+    int64_t wall_ms;
 };
 
 // Adds the derived rows, replacing any from an earlier call, and sorts the history. A run with a single task

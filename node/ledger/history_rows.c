@@ -11,6 +11,10 @@
 
 void history_deinit(struct history *history)
 {
+    for (size_t i = 0; i < history->record_count; i++)
+        free(history->records[i].nodes);
+    free(history->records);
+    hash_index_deinit(&history->record_index);
     for (size_t i = 0; i < history->count; i++) {
         struct history_item *due = &history->items[i];
         for (size_t k = 0; k < due->run_count; k++)
@@ -171,10 +175,31 @@ static void apply_skip(struct history *history, const struct event_row *row, uin
     due->reason = base_copy_text(skip->reason);
 }
 
+static void merge_record(struct history *history, const struct ledger_result *page)
+{
+    struct attempts_key key = attempts_key_of(&page->occurrence, page->occurrence.due_ms);
+    key.target = (struct node_id){{0}};
+    const uint64_t hash = attempts_key_hash(page->occurrence.job, page->occurrence.incarnation, &key);
+    if (!hash_index_get(&history->record_index, hash)) {
+        *APPEND(history->records, history->record_count, history->record_capacity) =
+            (struct history_record){0};
+        hash_index_put(&history->record_index, hash, history->record_count);
+    }
+    struct history_record *record = &history->records[hash_index_get(&history->record_index, hash) - 1];
+    record->is_paced |= page->is_paced;
+    record->is_excused |= page->status == LEDGER_SKIPPED;
+    record->deadline_ms = MAX_OF(record->deadline_ms, page->deadline_ms);
+    for (size_t i = 0, at; i < page->absent_count && record->count < LIMIT_MEMBER_COUNT_MAX; i++)
+        if (!sorted_find(SORTED(record->nodes, record->count, sorted_by_node), &page->absent[i], &at))
+            *SORTED_INSERT(record->nodes, record->count, record->capacity, at) = page->absent[i];
+}
+
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source)
 {
     uint64_t holder = bit_of(history, source);
     struct row_run named;
+    if (row_is_run_record(row))
+        merge_record(history, &row->is.result);
     if (row_is_summary(row)) // the history shows the tasks themselves, which may be more recent
         return;
     for (uint32_t i = 0; row_run(row, i, &named); i++) {

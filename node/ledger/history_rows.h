@@ -61,10 +61,19 @@ struct history_item {
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     bool was_withheld; // a skip record says that the upstream task had not succeeded; a run may have followed
     bool is_derived;   // no record stands behind this row (history_node_runs.h)
+    int64_t deadline_ms; // of a derived row, from its run record, or 0
+    bool is_excused;     // that record says that the job was paused
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
     int64_t parent_ms; // if `is_task` is set, the time of the task's fan-out run
+};
+
+struct history_record { // the merged pages and copies of a run record (node/core/job/run_record.h)
+    int64_t deadline_ms;
+    bool is_paced, is_excused;
+    struct node_id *nodes; // owned, sorted
+    size_t count, capacity;
 };
 
 enum { HISTORY_SOURCE_MAX = 64 };
@@ -75,6 +84,9 @@ struct history {
     struct hash_index index; // from attempts_key_hash() to position + 1; emptied whenever rows move
     struct node_id sources[HISTORY_SOURCE_MAX]; // the nodes that supplied records
     size_t source_count;
+    struct history_record *records; // owned
+    size_t record_count, record_capacity;
+    struct hash_index record_index; // from the run's attempts_key_hash() to position + 1
 };
 
 void history_deinit(struct history *history);

@@ -3,6 +3,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_kind.h"
 #include "proto/record/signed_envelope.h"
+#include "proto/record/spread_settings.h"
 
 #include <string.h>
 
@@ -203,4 +204,15 @@ struct ledger_occurrence row_cursor_subject(const struct ledger_cursor *cursor)
                                         .due_ms = cursor->decided_ms};
     memcpy(subject.job, cursor->job, sizeof subject.job);
     return subject;
+}
+
+bool row_is_run_record(const struct event_row *row)
+{
+    return row_is_summary(row) && row->is.result.absent_count &&
+           spread_task_of(&row->is.result.occurrence.target).number;
+}
+
+struct node_id row_record_page(size_t index)
+{
+    return spread_target((struct spread_task){.number = (uint16_t)(index + 1), .count = SPREAD_COUNT_MAX});
 }

@@ -159,6 +159,11 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     // The result of a whole run of a per-node job, written by a replica for downstream jobs alone. Its target
     // is zero, and it belongs to no attempt (node/core/reconcile/run_summaries.c).
     bool is_summary;
+    // A summary with nodes is one page of a run record instead (node/core/job/run_record.h).
+    bool is_paced; // each node throttles or debounces the cause, so an absent one may owe nothing
+    const struct node_id *absent;
+    size_t absent_count;
+    int64_t deadline_ms;
     // For a failed command of an at-most-once job, lets the voters grant a retry (ballot.h); otherwise zero
     struct hash receipt;
     struct ledger_usage usage; // resource usage of the run, or of the first run if the result covers several
@@ -245,5 +250,7 @@ int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger
 void ledger_segments_encode(const struct ledger_segment *items, size_t count, struct buffer *out);
 
 struct hash ledger_segment_hash(const struct ledger_segment *segment);
+
+enum { LEDGER_ABSENT_COUNT_MAX = 256 }; // nodes in one page of a run record
 
 #endif

@@ -15,6 +15,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/confirmed_starts.h"
+#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/obstacle_wait.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
@@ -304,48 +305,48 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
                                fleet_node_name(schedule->fleet, &latest->node), job->name);
 }
 
-// Returns a run that expired while all the job's nodes were offline, until one of them returns and reports
-// its own task. Otherwise returns NULL.
-static const struct job_last *find_unstarted_run(const struct schedule *schedule, const struct job *job)
+// Returns true if a cancellation or a pause covers a cause from the Unix time `at_ms`.
+static bool is_excused(const struct schedule *schedule, const struct job *job, int64_t at_ms)
 {
-    const struct job_last *bad = &outcomes_of(job)->outage;
-    bool is_owed = false;
-    for (const struct directory_node *node = NULL;
-         bad->due_ms && (node = jobs_next_node(schedule->jobs, job, node));) {
-        const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
-        if (!node->is_worker && !fleet_is_offline(schedule->fleet, &node->id))
-            return NULL;
-        is_owed |= !fleet_may_sleep(schedule->fleet, &node->id) && (!own || own->good_ms < bad->due_ms);
-    }
-    return is_owed ? bad : NULL;
+    const struct table_record *pause =
+        table_job_find_ended_pause(job->row, at_ms, schedule->self->wall_ms, &(int64_t){0});
+    return recovery_cancels_cause(schedule, job, stamp_of_wall_ms(at_ms)) ||
+           (pause && stamp_wall_ms(pause->stamp) <= at_ms);
 }
 
-// Returns a missed task that its node cannot report or may not know of, or NULL.
-static const struct job_last *find_unstarted_task(const struct schedule *schedule, const struct job *job)
+// Returns a missed task that its node cannot report or may not know of, or zeroes. An offline node has an
+// alert of its own.
+static struct job_last find_unstarted_task(const struct schedule *schedule, const struct job *job,
+                                           enum health_audience audience)
 {
     for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
         const struct job_node_outcomes *each = &outcomes_of(job)->nodes[i];
-        if (each->outage.due_ms <= each->good_ms || fleet_may_sleep(schedule->fleet, &each->node))
+        const struct job_owed_task *missed = outcomes_find_missed(job, each, schedule->self->wall_ms);
+        if ((!missed && each->outage.due_ms <= each->good_ms) ||
+            fleet_may_sleep(schedule->fleet, &each->node))
             continue;
         const struct directory_node *node = directory_find(&schedule->self->directory, &each->node);
-        if (node && is_current_node(schedule, job, node) &&
-            (node->is_worker || each->is_outage_foreign || fleet_is_offline(schedule->fleet, &node->id)))
-            return &each->outage;
+        const bool is_offline = fleet_is_offline(schedule->fleet, &each->node),
+                   is_for_status = audience != HEALTH_FOR_ALERTS && audience != HEALTH_FOR_METRICS;
+        if (!node || !is_current_node(schedule, job, node))
+            continue;
+        if (missed && (is_for_status || !is_offline) && !is_excused(schedule, job, missed->at_ms))
+            return (struct job_last){missed->at_ms, LEDGER_MISSED};
+        if (is_for_status && each->outage.due_ms > each->good_ms &&
+            (node->is_worker || each->is_outage_foreign || is_offline))
+            return each->outage;
     }
-    return NULL;
+    return (struct job_last){0};
 }
 
-// Adds what expired while its nodes were offline (reconcile/unstarted_runs.c). A worker cannot read those
-// records, so they count until it succeeds.
+// Adds what expired while its nodes were offline (job/run_record.h).
 static void check_unstarted(const struct schedule *schedule, const struct job *job,
-                            struct health_summary *summary)
+                            enum health_audience audience, struct health_summary *summary)
 {
     if (summary->state >= HEALTH_FAILED)
         return;
-    const struct job_last *bad = find_unstarted_run(schedule, job);
-    if (!bad)
-        bad = find_unstarted_task(schedule, job);
-    if (!bad || !owner_is_replica(schedule->jobs, job))
+    const struct job_last found = find_unstarted_task(schedule, job, audience), *bad = &found;
+    if (!bad->due_ms || !owner_is_replica(schedule->jobs, job))
         return;
     if (summary->good_ms >= bad->due_ms) // this node's success does not make up for another's task
         summary->good_ms = 0;
@@ -498,11 +499,11 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
     }
     check_job(schedule, job, audience, ret);
     check_webhook(schedule, job, audience, ret);
-    if (!job->spec.is_per_node || job->spec.is_paused || audience == HEALTH_FOR_ALERTS)
+    if (!job->spec.is_per_node || job->spec.is_paused)
         return;
-    check_offline_nodes(schedule, job, audience, ret);
-    if (audience != HEALTH_FOR_METRICS)
-        check_unstarted(schedule, job, &ret->summary);
+    if (audience != HEALTH_FOR_ALERTS)
+        check_offline_nodes(schedule, job, audience, ret);
+    check_unstarted(schedule, job, audience, &ret->summary);
 }
 
 struct message_health health_check_message(const struct job *job, const struct health_summary *summary)

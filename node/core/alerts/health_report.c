@@ -90,8 +90,10 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
     if (row_occurrence(row)->incarnation != job->incarnation ||
         row_last_due_ms(row) > schedule->self->wall_ms)
         return;
-    if (directory_find(&schedule->self->directory, &row->signer))
+    if (directory_find(&schedule->self->directory, &row->signer)) {
         outcomes_add_node_row(schedule->jobs, row);
+        outcomes_add_task_row(schedule->jobs, row);
+    }
     if (query_id_owner(query) == QUERY_OFFLINE_LATEST)
         return;
     if (row->kind == EVENT_ROW_RESULT)
@@ -282,10 +284,17 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
         (jobs_health(job)->recall_ms > health->view_ms &&
          self->now_ms - jobs_health(job)->recall_ms < HEALTH_REPEAT_MS))
         return;
+    if (job->evidence.replica_ms && !jobs_health(job)->has_run_record) {
+        if (health->query_count >= HEALTH_QUERY_COUNT_MAX)
+            return;
+        edit(job)->has_run_record = true;
+        recall(schedule, job, QUERY_OFFLINE_LATEST, row_record_page(0));
+        return; // its nodes are next
+    }
     for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
         const struct job_node_outcomes *known = outcomes_find_node(job, &node->id);
         if ((known && (known->is_recalled || known->good_ms > booted_ms)) ||
-            !health_is_node_offline(schedule, job, node))
+            !((known && known->owed[1].at_ms) || health_is_node_offline(schedule, job, node)))
             continue;
         if (!job->evidence.replica_ms)
             break;

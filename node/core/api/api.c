@@ -160,6 +160,9 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         api_event_log_row(answer, &row->is.log_entry);
     else if (row->kind == EVENT_ROW_LOG_ENTRY)
         api_why_row(answer, row);
+    else if (row_is_run_record(row))
+        history_row(answer->page ? history_page_rows(answer->page, row_job(row)) : &answer->history, row,
+                    source);
     else if (row_is_summary(row))
         add_summary(answer, row);
     else if (answer->page && row_occurrence(row))

@@ -223,7 +223,7 @@ static void fill_unrun_row(const struct api *api, const struct history_item *due
     } else if (due->is_derived) {
         const struct run_task task = tally_task(api->ingest, due);
         row->status = task.is_offline && api->self->wall_ms > tally_deadline_ms(api->ingest, due)
-                          ? LEDGER_MISSED
+                          ? tally_absent_status(api->ingest, due)
                           : task.status;
         row->reason = task.is_offline ? REASON_CONST(TASK_NODE_OFFLINE) : REASON_CONST(TASK_NOT_STARTED);
     }

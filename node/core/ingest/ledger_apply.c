@@ -15,11 +15,11 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/lost_requests.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/run_record.h"
 #include "node/core/job/run_version.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
-#include "node/core/reconcile/offline_tasks.h"
 #include "node/core/reconcile/removed_triggers.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
@@ -543,8 +543,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         subject ? jobs_find(ingest->jobs, subject->job) : NULL; // also for the tasks of other nodes
     if (named)
         jobs_wake(ingest->jobs, named);
-    if (named && row->kind == EVENT_ROW_CLAIM && is_member)
-        offline_tasks_note_claim(ingest->jobs, named, &row->is.claim);
+    if (is_member)
+        run_record_on_row(ingest->jobs, row);
     if (named && row->kind == EVENT_ROW_RESULT && row->is.result.files.size_bytes)
         keeper_add(&ingest->ledger->contents, bytes_of_text(named->name));
     else if (named && row->kind == EVENT_ROW_RESULT)

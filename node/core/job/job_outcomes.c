@@ -454,3 +454,47 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
         node->is_outage_foreign = !node_id_equal(&of->target, &row->signer);
     update_failure(is_outage ? &node->outage : &node->failure, status, due_ms);
 }
+
+static bool is_owed(const struct job_node_outcomes *node, const struct job_owed_task *task)
+{
+    return task->at_ms > node->seen.at_ms && task->cause != node->seen.cause;
+}
+
+void outcomes_add_task_row(const struct jobs *jobs, const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    struct job *job = of ? jobs_find_incarnation(jobs, of->job, of->incarnation) : NULL;
+    if (!job || !job->spec.is_per_node)
+        return;
+    struct job_owed_task task = {MIN_OF(row_written_ms(row), jobs->self->wall_ms),
+                                 .cause = bytes_load(of->cause.b, 8),
+                                 .schedule_version = of->schedule_version, .trigger = of->trigger};
+    if (node_id_equal(&of->target, &row->signer) && task.at_ms >= get_node(job, &of->target)->seen.at_ms)
+        get_node(job, &of->target)->seen = task;
+    for (size_t i = 0; row_is_run_record(row) && !of->due_ms && row_status(row) == LEDGER_MISSED &&
+                       i < row->is.result.absent_count;
+         i++) {
+        if (!directory_find(&jobs->self->directory, &row->is.result.absent[i]))
+            continue;
+        struct job_node_outcomes *node = get_node(job, &row->is.result.absent[i]);
+        task.deadline_ms = row->is.result.deadline_ms;
+        if (!is_owed(node, &node->owed[0]) ||
+            (is_owed(node, &task) && task.deadline_ms < node->owed[0].deadline_ms))
+            node->owed[0] = task;
+        if (task.at_ms > node->owed[1].at_ms)
+            node->owed[1] = task;
+    }
+}
+
+const struct job_owed_task *outcomes_find_missed(const struct job *job, const struct job_node_outcomes *node,
+                                                 int64_t wall_ms)
+{
+    for (size_t i = COUNT_OF(node->owed); i-- > 0;) {
+        const struct job_owed_task *task = &node->owed[i];
+        const bool is_removed =
+            task->schedule_version && !jobs_find_trigger(job, task->schedule_version, task->trigger);
+        if (is_owed(node, task) && (is_removed || task->deadline_ms < wall_ms))
+            return task;
+    }
+    return NULL;
+}

@@ -26,14 +26,23 @@ struct job_skips { // the runs that were skipped against the operator's intent s
     char *reason;              // owned; why the last one was skipped
 };
 
-struct job_node_outcomes {   // one node's tasks of a job that runs, or ran, on every node
-    struct node_id node;     // must be first, for sorted_by_node
-    struct job_last failure; // the latest failure that was not caused by being offline
-    struct job_last outage;  // the latest task that did not run because the node was offline
-    int64_t good_ms;         // due time of the latest success, or 0 if unknown
-    int64_t retried_ms;      // due time of a lost task that awaits its rerun, or 0
-    bool is_outage_foreign;  // another node has recorded `outage`, so the node itself may not know of it
-    bool is_recalled;        // the node's latest outcomes were requested from disk
+struct job_owed_task {          // of a triggered or manual run whose record names the node as absent
+    int64_t at_ms, deadline_ms; // Unix times; 0 if there is none
+    uint64_t cause;             // its first bytes
+    uint64_t schedule_version;
+    uint16_t trigger;
+};
+
+struct job_node_outcomes {        // one node's tasks of a job that runs, or ran, on every node
+    struct node_id node;          // must be first, for sorted_by_node
+    struct job_last failure;      // the latest failure that was not caused by being offline
+    struct job_last outage;       // the latest task that did not run because the node was offline
+    int64_t good_ms;              // due time of the latest success, or 0 if unknown
+    int64_t retried_ms;           // due time of a lost task that awaits its rerun, or 0
+    struct job_owed_task owed[2]; // the one with the earliest deadline, and the latest
+    struct job_owed_task seen;    // the node's latest row, which settles those and all before
+    bool is_outage_foreign;       // another node has recorded `outage`, so the node itself may not know of it
+    bool is_recalled;             // the node's latest outcomes were requested from disk
 };
 
 // Summary of the results and skip records that this node has seen.
@@ -88,6 +97,12 @@ bool outcomes_is_expired_task(const struct jobs *jobs, const struct event_row *r
 // Replicas keep these outcomes to report a node's failure while that node is offline, and after an edit has
 // removed `--spread all`. The signer must be in the directory.
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row);
+// Notes which nodes owe a task by a run record, or that the signer of any other row has taken up its task.
+void outcomes_add_task_row(const struct jobs *jobs, const struct event_row *row);
+// Returns a task that the node has owed beyond its deadline or the removal of its trigger, without writing
+// anything since, or NULL.
+const struct job_owed_task *outcomes_find_missed(const struct job *job, const struct job_node_outcomes *node,
+                                                 int64_t wall_ms);
 // Forgets this node's last success, which says nothing about the other nodes' tasks. Called when an edit
 // removes `--spread all`.
 void outcomes_end_per_node(struct job *job);

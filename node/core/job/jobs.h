@@ -234,6 +234,7 @@ struct job_health {
     bool is_unreported;    // changed since it was last reported
     // Whether the disk query for the job's recent runs has been sent, and whether it has completed
     bool is_queried, is_read;
+    bool has_run_record; // the latest one has been requested from disk
     // Whether the disk query for the job's latest results has been sent, and whether it has completed. The
     // metrics need these results.
     bool metrics_queried, metrics_read;

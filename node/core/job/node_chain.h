@@ -14,13 +14,11 @@ struct jobs;
 struct node_chain {           // starts zeroed
     const struct job **items; // owned array of borrowed jobs, nearest first, each once
     size_t count, capacity;
-    int64_t at_ms; // if not 0, the upstream jobs count in their versions at this wall time, where known
 };
 
 void node_chain_deinit(struct node_chain *chain);
 // Adds the per-node jobs that `trigger` of `job` follows on `node`, directly or through any number of others.
-// A breadth-first search, which also ends if the dependencies have a cycle. If `node` is NULL, it does not
-// matter where the jobs run.
+// A breadth-first search, which also ends if the dependencies have a cycle.
 void node_chain_add(struct node_chain *chain, const struct jobs *jobs, const struct job *job,
                     const struct definition_trigger *trigger, const struct node_id *node);
 bool node_chain_has(const struct node_chain *chain, const struct job *job);

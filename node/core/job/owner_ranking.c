@@ -366,3 +366,15 @@ void owner_cancel_recheck(struct job *job)
 {
     OWN(&job->ranking, recheck_ms) = 0;
 }
+
+size_t owner_count_online(struct jobs *jobs, const struct job *job)
+{
+    if (!job || !job->row || !job->spec.is_per_node)
+        return 0;
+    const struct owner_view *view = owner_view_get(jobs);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    size_t count = 0;
+    for (size_t i = 0; i < view->count; i++)
+        count += jobs_reaches(&reach, view->nodes[i].entry);
+    return count;
+}

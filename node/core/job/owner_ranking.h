@@ -95,5 +95,8 @@ bool owner_has_work(const struct jobs *jobs); // true if any job is queued for r
 // over, or has reported records that this node did not have.
 void owner_recheck_later(struct jobs *jobs, struct job *job);
 void owner_cancel_recheck(struct job *job); // undoes owner_recheck_later()
+// Returns the number of online nodes that run the job, or 0 unless it runs on every matching node.
+size_t owner_count_online(struct jobs *jobs, const struct job *job);
+enum { OWNER_FEW_NODES_MAX = BOUND(64, 4) }; // beyond this, a job's nodes spare its replicas
 
 #endif

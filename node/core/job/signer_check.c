@@ -17,6 +17,8 @@ static bool is_too_old(const struct jobs *jobs, const struct job *job, const str
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     const int64_t wall_ms = jobs->self->wall_ms, last_ms = row_last_due_ms(row);
+    if (row_is_run_record(row))
+        return true; // it keeps nothing from starting
     if (!job || !job->row || of->incarnation < job->incarnation || job->spec.is_paused || job->spec.is_denied)
         return true;
     if (of->trigger == OCCURRENCE_RUN_REQUEST) {

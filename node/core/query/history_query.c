@@ -11,7 +11,6 @@ struct answer *query_start(struct ingest *ingest, struct effect_query filter, en
     const struct control_request request = {
         .kind = CONTROL_RUNS, .job = filter.job, .run = "", .local = reach == QUERY_LOCAL};
     struct answer *answer = answer_new(ingest->answers, ANSWER_NO_CLIENT, &request);
-    answer->only_replicas = reach == QUERY_REPLICAS;
     answer->is_about_own_tasks = reach == QUERY_OWN_TASKS;
     answer->on_done = on_done;
     answer->context = context;

@@ -10,7 +10,6 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/lost_requests.h"
-#include "node/core/job/node_sample.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -149,11 +148,9 @@ static struct message_query message_of(const struct answer *answer, const struct
 static void forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
 {
     const struct message_query message = message_of(answer, query);
-    const struct job *job =
-        answer->replicas || answer->only_replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
+    const struct job *job = answer->replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
     struct owner_rank replicas = {0};
-    if (job && job->row && (!job->spec.is_per_node || answer->only_replicas) &&
-        !(answer->only_replicas && sample_choose(ingest->jobs, job, &replicas)))
+    if (job && job->row && !job->spec.is_per_node)
         owner_rank(ingest->jobs, job, NULL, 0, &replicas);
     query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }

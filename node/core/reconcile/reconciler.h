@@ -9,9 +9,7 @@
 //   removed_triggers.c    the trigger was removed before its due times had a record
 //   unrecorded_causes.c   a cause can no longer run, and has no record. Such causes are found by:
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
-//     missed_tasks.c        it expired while this node was offline
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
-//     offline_tasks.c       it expired while a node was offline that will not find that out by itself
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //

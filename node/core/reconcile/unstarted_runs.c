@@ -18,10 +18,10 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_record.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
-#include "node/core/reconcile/offline_tasks.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
@@ -113,15 +113,6 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
                        take_turn(pass, job, &cause));
 }
 
-// Has the tasks of offline workers recorded (offline_tasks.h).
-static void inquire_workers(struct pass *pass, const struct job *job, const struct expired *expired)
-{
-    struct ingest *ingest = pass->ingest;
-    const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
-    const struct inquiry_cause cause = describe(ingest, job, expired);
-    offline_tasks_inquire(ingest->self, &run, &cause, take_turn(pass, job, &cause));
-}
-
 // Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.
 static bool is_recorder(const struct ingest *ingest, const struct owner_rank *rank)
 {
@@ -158,8 +149,6 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     cause.is_overtaken &= !count; // the outage is the better explanation
     if (is_late || count || !is_shared)
         inquire(pass, job, &cause);
-    if (is_shared && job->spec.is_per_node && !transient_is_job(job->name))
-        inquire_workers(pass, job, &cause);
 }
 
 // Examines the tasks that the request's nodes cannot record themselves.
@@ -232,6 +221,9 @@ static void examine_events(struct pass *pass, const struct job *job, bool is_wor
             cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
             if (!is_due(ingest, job, cause.key.trigger, event))
                 continue;
+            const struct ledger_occurrence run = jobs_occurrence(job, &cause.key);
+            run_record_on_expiry(ingest->self, job, &run,
+                                 is_unseen(ingest, event->expires_ms) ? EVIDENCE_SYNC_MS : 0);
             if (!is_worker)
                 examine(pass, job, cause);
             if (is_worker || job->spec.is_per_node)

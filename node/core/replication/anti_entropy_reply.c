@@ -3,7 +3,6 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/low_water_mark.h"
-#include "node/core/job/node_sample.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
@@ -28,7 +27,7 @@ static bool holds_few_tasks(struct ledger *ledger, const struct node_id *peer, c
         return job && job->row &&
                (job->spec.is_per_node || definition_lets_any_peer_own(jobs_definition(ledger->jobs, job))) &&
                worker_are_many(ledger->jobs, NULL);
-    if (sample_population(ledger->jobs, job) <= SAMPLE_POPULATION_MIN)
+    if (owner_count_online(ledger->jobs, job) <= OWNER_FEW_NODES_MAX)
         return false;
     owner_rank(ledger->jobs, job, NULL, 0, &rank);
     return !node_id_is_among(peer, rank.nodes, rank.count);

@@ -19,6 +19,7 @@ static void reset_items(struct ledger_writer *writer)
     for (size_t i = 0; i < writer->result_count; i++) {
         free((char *)(uintptr_t)writer->results[i].reason);
         free((uint8_t *)(uintptr_t)writer->results[i].values.data);
+        free((struct node_id *)(uintptr_t)writer->results[i].absent);
         free((uint8_t *)(uintptr_t)writer->results[i].cause_record.data);
         free((uint32_t *)(uintptr_t)writer->results[i].late_ms);
         free((uint32_t *)(uintptr_t)writer->results[i].took_ms);
@@ -101,6 +102,9 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
     ledger->self->clock.has_future |= result->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
     *kept = *result;
     kept->reason = base_copy_text(result->reason);
+    kept->absent = result->absent_count
+                       ? base_copy(result->absent, result->absent_count * sizeof *result->absent)
+                       : NULL;
     kept->values.data = result->values.size ? base_copy(result->values.data, result->values.size) : NULL;
     kept->cause_record.data =
         result->cause_record.size ? base_copy(result->cause_record.data, result->cause_record.size) : NULL;

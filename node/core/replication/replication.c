@@ -2,7 +2,6 @@
 
 #include "gossip/overload.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/node_sample.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -111,7 +110,7 @@ size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, 
 
 uint64_t replication_turn_ms(struct ledger *ledger, const char *name)
 {
-    const uint64_t count = sample_population(ledger->jobs, jobs_find(ledger->jobs, name));
+    const uint64_t count = owner_count_online(ledger->jobs, jobs_find(ledger->jobs, name));
     if (count <= SOCKET_BUDGET_LARGE_COUNT)
         return 0;
     return 1 + bytes_load(ledger->self->id.b, sizeof count) % (count * REPLICATION_TURN_MS);

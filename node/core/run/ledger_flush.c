@@ -6,6 +6,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/lost_requests.h"
+#include "node/core/job/run_record.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
@@ -80,8 +81,9 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
     for (; count < MIN_OF(batch->items.count, (size_t)LIMIT_LEDGER_ITEM_COUNT_MAX); count++) {
         const char *job = job_at(batch, count);
         if (batch->kind == ENVELOPE_RESULT)
-            values_size +=
-                batch->items.results[count].values.size + batch->items.results[count].cause_record.size;
+            values_size += batch->items.results[count].absent_count * (NODE_ID_SIZE + 3) +
+                           batch->items.results[count].values.size +
+                           batch->items.results[count].cause_record.size;
         else if (batch->kind == ENVELOPE_SKIP)
             values_size += batch->items.skips[count].cause_record.size;
         else if (batch->kind == ENVELOPE_CLAIM)
@@ -123,6 +125,10 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
                               struct bytes envelope)
 {
     struct event_row row = {.envelope = envelope, .record = *id, .signer = runs->self->id};
+    for (size_t i = 0; i < batch->items.count; i++) {
+        row_list_get(&batch->items, i, &row);
+        run_record_on_row(runs->jobs, &row);
+    }
     if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_SKIP)
         return;
     for (size_t i = 0; i < batch->items.count; i++) {

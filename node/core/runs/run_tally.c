@@ -5,6 +5,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "crdt/table_job_merge.h"
 #include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/executor_placement.h"
@@ -109,11 +110,9 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
     const struct definition_trigger *trigger = run_version_init_trigger(&version, ingest->jobs, job, key);
     if (!trigger || version.definition->spread != DEFINITION_SPREAD_ALL)
         return separate;
-    // After an edit of the triggers, a task can still start only if its upstream task ends later.
+    // No task starts after its trigger was removed.
     const bool is_current = run_version_is_of_schedule(job, key);
-    const int64_t closed_ms = is_current || (trigger->kind == DEFINITION_AFTER && job->spec.has_dependencies)
-                                  ? INT64_MAX
-                                  : stamp_wall_ms(job->spec.since) + GRACE_MS;
+    const int64_t closed_ms = is_current ? INT64_MAX : stamp_wall_ms(job->spec.since) + GRACE_MS;
     if (!is_current && key->due_ms)
         return (struct firing){at_ms, closed_ms, due_has_calendar(trigger) ? ON_ALL_NODES : ON_ONE_NODE};
     // A time that is not due comes from a concurrent edit that has lost, so no further node will run it
@@ -141,7 +140,27 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
 
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)
 {
-    return firing_of(ingest, run).deadline_ms;
+    const struct job *job = find_job(ingest, run);
+    const int64_t deadline_ms = firing_of(ingest, run).deadline_ms;
+    if (!run->deadline_ms)
+        return deadline_ms;
+    if (!job) // no further task starts
+        return 0;
+    return run_version_is_of_schedule(job, &run->key) ? run->deadline_ms
+                                                      : MIN_OF(run->deadline_ms, deadline_ms);
+}
+
+enum ledger_status tally_absent_status(const struct ingest *ingest, const struct history_item *task)
+{
+    const struct table_job *row = jobs_row(ingest->jobs, task->job);
+    if (row && table_job_deleted_ms(row, task->incarnation) < task->deadline_ms)
+        return LEDGER_CANCELLED;
+    return task->is_excused ? LEDGER_SKIPPED : LEDGER_MISSED;
+}
+
+bool tally_is_paced(const struct ingest *ingest, const struct history_item *run)
+{
+    return firing_of(ingest, run).scope == ON_ALL_UNLESS_PACED;
 }
 
 struct grouping {
@@ -196,7 +215,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     const struct definition_trigger *trigger =
         run_version_init_trigger(&version, ingest->jobs, job, &run->key);
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
-    const struct targeted_step step = {job, trigger, !run_version_is_of_schedule(job, &run->key)};
+
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
@@ -206,7 +225,8 @@ static struct node_id *find_expected(const void *context, const struct history_i
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(ingest->jobs, &run->key, &node->id) &&
             (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
-             targeted_chain_share(ingest->jobs, &run->root, &step, &node->id) == TARGETED_INCLUDED))
+             targeted_chain_includes(ingest->jobs, &run->root, job,
+                                     run_version_is_of_schedule(job, &run->key) ? trigger : NULL, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }
@@ -242,15 +262,9 @@ void tally_group(const struct ingest *ingest, const struct answer *answer, struc
         ingest, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
         !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id), .answer = answer};
     history_group_nodes(history,
-                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
-}
-
-void tally_group_own(const struct ingest *ingest, struct answer *answer)
-{
-    const struct grouping grouping = {ingest, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
-                                      .is_own_only = true, .expects_paced = true, .answer = answer};
-    history_group_nodes(&answer->history,
-                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, NULL});
+                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted,
+                                                grouping.is_own_only ? INT64_MAX : grouping.complete_ms,
+                                                ingest->self->wall_ms});
 }
 
 // Returns true if the row's unfinished attempt will never get a result, because its node was expelled.
@@ -285,7 +299,7 @@ struct run_task tally_task(const struct ingest *ingest, const struct history_ite
         task.status = LEDGER_LOST;
     else if (row->is_derived && !task.is_offline && ingest->self->wall_ms > tally_deadline_ms(ingest, row) &&
              !may_deliver(ingest, node))
-        task.status = LEDGER_MISSED;
+        task.status = tally_absent_status(ingest, row);
     return task;
 }
 

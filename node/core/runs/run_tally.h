@@ -18,9 +18,6 @@ void tally_clip(const struct ingest *ingest, struct history *history, int64_t af
 // Groups the rows of per-node jobs into runs (ledger/history_node_runs.h) and sorts the history.
 void tally_group(const struct ingest *ingest, const struct answer *answer, struct history *history,
                  const struct history_item *wanted);
-// Like tally_group, but adds only this node's absent tasks, including those that a throttle or a quiet
-// period may have excused.
-void tally_group_own(const struct ingest *ingest, struct answer *answer);
 // Returns the nodes that owe a task in a run on every node, unless a throttle or a quiet period excuses them.
 // The caller frees the array.
 struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
@@ -30,5 +27,9 @@ struct run_task tally_task(const struct ingest *ingest, const struct history_ite
 struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run);
+// Returns true if each node throttles or debounces the event of the run by itself.
+bool tally_is_paced(const struct ingest *ingest, const struct history_item *run);
+// Returns the outcome that a task without any row has after its deadline.
+enum ledger_status tally_absent_status(const struct ingest *ingest, const struct history_item *task);
 
 #endif

@@ -17,8 +17,8 @@ enum inquiry_kind {
     INQUIRY_CAUSE,          // has a cause that can no longer run got its record?
     INQUIRY_JOB_CLAIMS,     // has a departed node left claims of this job that no owner looks after?
     INQUIRY_CLAIM,          // does any node know the outcome of such a claim?
-    INQUIRY_OWN_TASKS,      // which runs on every node has this node missed?
-    INQUIRY_OFFLINE_TASKS,  // which offline nodes have missed this run on every node?
+    INQUIRY_RUN_RECORD,     // which nodes have yet to begin their task of a run on every node?
+    INQUIRY_EXPIRED_RUN,    // which nodes of this run record have dropped its event?
     INQUIRY_UPSTREAM,       // which results of this job have the nodes of its downstream jobs missed?
     INQUIRY_REMOVED,        // do the last due times of a removed trigger have their records?
     INQUIRY_SUMMARY,        // has a run on every node ended, so that its downstream jobs can start?
@@ -59,7 +59,6 @@ struct inquiry_queue { // of one kind
 
 struct inquiry_survey {                 // what reconcile/reconciler.h has last seen
     uint64_t scan_ms;                   // monotonic time of the next look at all nodes
-    uint64_t returned_ms;               // monotonic time at which a return was last noticed
     uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
     size_t departed_count;
     int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked

@@ -81,14 +81,6 @@ bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, 
     return false;
 }
 
-int64_t event_trigger_throttle_ms(const struct jobs *jobs, const struct job *job,
-                                  const struct attempts_key *key)
-{
-    CLEANUP(run_version_deinit) struct run_version version = {0};
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, jobs, job, key);
-    return trigger ? (int64_t)trigger->throttle_ms : 0;
-}
-
 static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
     const struct event_set_item *event = event_set_find(&schedule->self->events, &row->key.cause);

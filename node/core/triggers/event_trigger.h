@@ -23,9 +23,6 @@ bool event_trigger_matches(const struct self *self, const struct definition *def
 // Only events that expire after the Unix time `valid_ms` count.
 bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, uint16_t index,
                                 const struct event_set_item *event, int64_t valid_ms);
-// Returns the throttle of the run's trigger, or 0 if it has none or its version is unknown.
-int64_t event_trigger_throttle_ms(const struct jobs *jobs, const struct job *job,
-                                  const struct attempts_key *key);
 // Returns the positions in jobs.by_index of the jobs with an event trigger, by event name. Some of the jobs
 // may have been deleted since.
 const struct name_index *event_trigger_listeners(struct schedule *schedule);

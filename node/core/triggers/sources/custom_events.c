@@ -118,7 +118,7 @@ static void keep_inquired(struct self *self)
 {
     for (const struct inquiry *inquiry = tree_find_first(&self->inquiries.all); inquiry;
          inquiry = tree_find_after(&self->inquiries.all, inquiry))
-        if ((inquiry->kind == INQUIRY_CAUSE || inquiry->kind == INQUIRY_OFFLINE_TASKS) &&
+        if ((inquiry->kind == INQUIRY_CAUSE || inquiry->kind == INQUIRY_RUN_RECORD) &&
             event_set_find(&self->events, &inquiry->subject.cause))
             event_set_keep(&self->events, &inquiry->subject.cause);
 }

@@ -42,31 +42,18 @@ struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const 
     return root;
 }
 
-// Returns true if the trigger follows the node's own task of the requested job. Without a node, returns true
-// if any chain of per-node jobs leads there.
-static bool follows_request(const struct jobs *jobs, const struct run_request *request,
-                            const struct targeted_step *step, const struct node_id *node)
+bool targeted_chain_includes(const struct jobs *jobs, const struct ledger_root *root, const struct job *job,
+                             const struct definition_trigger *trigger, const struct node_id *node)
 {
+    CLEANUP(node_chain_deinit) struct node_chain chain = {0};
     char requested[NAME_JOB_SIZE];
-    CLEANUP(node_chain_deinit)
-    struct node_chain chain = {.at_ms = step->is_retired ? stamp_wall_ms(request->stamp) : 0};
-    name_join_job(request->namespace_name, request->name, requested);
-    node_chain_add(&chain, jobs, step->job, step->trigger, node);
-    return node_chain_has(&chain, jobs_find(jobs, requested));
-}
-
-enum targeted_share targeted_chain_share(const struct jobs *jobs, const struct ledger_root *root,
-                                         const struct targeted_step *step, const struct node_id *node)
-{
-    if (!ledger_root_is_targeted(root))
-        return TARGETED_INCLUDED;
     const struct table_run_request *row = jobs_find_request(jobs, &root->request);
-    if (row && node_id_is_among(node, row->body.targets, row->body.target_count))
-        return TARGETED_INCLUDED;
-    if (!row || !step->trigger)
-        return TARGETED_UNKNOWN;
-    if (follows_request(jobs, &row->body, step, node))
-        return TARGETED_LEFT_OUT;
-    return !step->is_retired || follows_request(jobs, &row->body, step, NULL) ? TARGETED_INCLUDED
-                                                                              : TARGETED_UNKNOWN;
+    if (!ledger_root_is_targeted(root) ||
+        (row && node_id_is_among(node, row->body.targets, row->body.target_count)))
+        return true;
+    if (!row || !trigger)
+        return false;
+    name_join_job(row->body.namespace_name, row->body.name, requested);
+    node_chain_add(&chain, jobs, job, trigger, node);
+    return !node_chain_has(&chain, jobs_find(jobs, requested));
 }

@@ -8,25 +8,14 @@
 
 #include "node/core/triggers/sources/job_completions.h"
 
-struct targeted_step { // a dependent job in the chain; all pointers are borrowed
-    const struct job *job;
-    const struct definition_trigger *trigger; // the one that fired, or NULL if its version is unknown
-    bool is_retired; // an edit has replaced the trigger, and may have changed the jobs before it too
-};
-
-enum targeted_share {
-    TARGETED_INCLUDED, // also if no request limits the run
-    TARGETED_LEFT_OUT,
-    TARGETED_UNKNOWN, // the request has been deleted, or a version of a job in the chain
-};
-
 // Returns the root of the downstream run that belongs to the `count` results at indexes `chosen` of the view.
 struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const struct completions_view *view,
                                        const size_t *chosen, size_t count);
 // Returns whether `node` takes part in the run of a dependent job that has this root. A node that the request
 // does not name is left out if the trigger follows that node's own task of the requested job, directly or
 // through other per-node jobs.
-enum targeted_share targeted_chain_share(const struct jobs *jobs, const struct ledger_root *root,
-                                         const struct targeted_step *step, const struct node_id *node);
+// So is any such node if `trigger` is NULL.
+bool targeted_chain_includes(const struct jobs *jobs, const struct ledger_root *root, const struct job *job,
+                             const struct definition_trigger *trigger, const struct node_id *node);
 
 #endif

@@ -17,7 +17,7 @@ static void miss_paced_burst(const char *node, size_t task_count)
         for (size_t k = 0; k < 3; k++)
             emit(sim, "go", SECONDS(20));
         sim_run(sim, MINUTES(2));
-        assert_int_equal(ask(sim->nodes[0], CONTROL_STATUS).is_named, node != NULL);
+        assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
         bring_back_after(sim, MINUTES(1));
         assert_named(sim, true);
         if (node || PACED[i].quiet_ms) // otherwise the newest row counts the throttled events
@@ -188,8 +188,12 @@ static void each_of_many_offline_workers_gets_a_record(void **state)
     for (size_t i = 0; i < 3; i++)
         emit(sim, "go", MINUTES(1));
     sim_run(sim, MINUTES(3));
-    assert_int_equal(
-        sim_report_outcome_count(sim->nodes[0], LEDGER_MISSED, REASON_CONST(EXPIRED_WHILE_OFFLINE)), 270);
+    assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+    job.spread = DEFINITION_SPREAD_ONE; // only the two pages of the record still name the workers
+    scenario_define(sim->nodes[0], &job);
+    const struct report report = ask(sim->nodes[0], CONTROL_RUNS);
+    assert_int_equal(report.task_count, 271);
+    assert_int_equal(report.status, LEDGER_MISSED);
     scenario_end(sim);
 }
 

@@ -27,14 +27,18 @@ static void end_unhealthy(struct sim *sim, enum ledger_status status, size_t tas
     scenario_end(sim);
 }
 
-static int64_t count_skip_records(struct sim_node *node)
+static void count_missed(const struct control_reply *reply, void *count)
 {
-    int64_t count = 0;
-    assert_int_equal(
-        database_number(&node->disk.database,
-                        "SELECT COUNT(DISTINCT cause) FROM item WHERE job = 'main/work' AND kind = 67", NULL,
-                        &count),
-        0);
+    *(size_t *)count +=
+        reply->kind == CONTROL_REPLY_RUN && !reply->is.run.is_task && reply->is.run.status == LEDGER_MISSED;
+}
+
+static size_t count_missed_runs(struct sim_node *node)
+{
+    size_t count = 0;
+    scenario_request(
+        node, &(struct control_request){.kind = CONTROL_RUNS, .job = WORK[0], .failed = true, .limit = 1000},
+        count_missed, &count);
     return count;
 }
 
@@ -58,31 +62,7 @@ static void every_task_of_a_long_absence_is_recorded(void **state)
         sim_node_start(sim->nodes[i]);
     sim_run(sim, SECONDS(30));
     bring_back_after(sim, MINUTES(2));
-    assert_int_equal(count_skip_records(sim->nodes[2]), 640);
-    scenario_end(sim);
-}
-
-static bool has_most_skip_records(struct sim *sim, void *context)
-{
-    (void)context;
-    return count_skip_records(sim->nodes[2]) > 200;
-}
-
-static void crash_amid_the_recording_of_missed_tasks_loses_none(void **state)
-{
-    (void)state;
-    struct sim_job work = EVERYWHERE;
-    work.rate = LIMIT_RATE_MAX;
-    struct sim *sim = begin_without_n3(3, &work);
-    for (size_t i = 0; i < 300; i++)
-        emit(sim, "go", SECONDS(20));
-    sim_run(sim, MINUTES(5));
-    sim_node_start(sim->nodes[2]);
-    scenario_wait(sim, has_most_skip_records, NULL, MINUTES(2));
-    sim_node_kill(sim->nodes[2]);
-    assert_in_range(count_skip_records(sim->nodes[2]), 1, 299);
-    bring_back_after(sim, MINUTES(1));
-    assert_int_equal(count_skip_records(sim->nodes[2]), 300);
+    assert_int_equal(count_missed_runs(sim->nodes[2]), 640);
     scenario_end(sim);
 }
 
@@ -354,7 +334,7 @@ static void run_is_missed_if_all_its_nodes_are_offline(void **state)
         else
             emit(sim, "go", SECONDS(5));
         sim_run(sim, MINUTES(i % 2 ? 11 : 1));
-        assert_one_run(sim, LEDGER_MISSED, 0);
+        assert_one_run(sim, LEDGER_MISSED, 1);
         assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
         for (size_t k = 0; k < sim->node_count; k++)
             if (k != 2) {
@@ -417,7 +397,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(task_is_missed_if_its_event_expires),
         cmocka_unit_test(every_task_of_a_long_absence_is_recorded),
-        cmocka_unit_test(crash_amid_the_recording_of_missed_tasks_loses_none),
         cmocka_unit_test(task_is_missed_if_its_event_expires_in_a_partition),
         cmocka_unit_test(task_is_missed_if_its_request_expires),
         cmocka_unit_test(request_for_one_node_misses_no_other),

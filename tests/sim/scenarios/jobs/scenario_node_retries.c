@@ -440,14 +440,6 @@ static void outlast_request(struct sim *sim)
     sim_run(sim, MINUTES(10));
 }
 
-static void find_doubt(const struct control_reply *reply, void *is_reported)
-{
-    const struct reason doubt = reason_make(REASON_REQUESTED_NODES_UNKNOWN);
-    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
-        *(bool *)is_reported |= strstr(reason_text(reply->is.status.findings[i].text).text,
-                                       reason_text(doubt.packed).text) != NULL;
-}
-
 static void find_requested_run(const struct control_reply *reply, void *status)
 {
     if (reply->kind == CONTROL_REPLY_RUN && !reply->is.run.is_task &&
@@ -455,8 +447,7 @@ static void find_requested_run(const struct control_reply *reply, void *status)
         *(enum ledger_status *)status = reply->is.run.status;
 }
 
-// The doubt reaches `status` after the grace, and does not lower the outcome of the run.
-static void doubt_about_a_task_is_in_status(void **state)
+static void missed_task_is_in_status_without_its_upstream_job(void **state)
 {
     (void)state;
     struct sim *sim = begin_limited_run(true);
@@ -467,15 +458,15 @@ static void doubt_about_a_task_is_in_status(void **state)
     delete_dump(sim);
     return_third(sim);
     scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
-                     find_doubt, &is_reported);
+                     find_pack_finding, &is_reported);
     assert_true(is_reported);
     scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/pack"},
                      find_requested_run, &status);
-    assert_int_equal(status, LEDGER_OK);
+    assert_int_equal(status, LEDGER_MISSED);
     scenario_end(sim);
 }
 
-static void node_that_may_have_owed_a_task_records_the_doubt(void **state)
+static void missed_task_outlasts_its_request_and_upstream_job(void **state)
 {
     (void)state;
     for (int is_late = 0; is_late < 2; is_late++) {
@@ -484,7 +475,7 @@ static void node_that_may_have_owed_a_task_records_the_doubt(void **state)
         define_daily(sim, "pack", DEFINITION_SPREAD_ALL);
         (is_late ? outlast_request : delete_dump)(sim);
         return_third(sim);
-        assert_int_equal(pack_status(sim->nodes[2]), LEDGER_SKIPPED);
+        assert_int_equal(pack_status(sim->nodes[2]), LEDGER_MISSED);
         if (!is_late) // later on, `seal` also follows the daily runs
             assert_int_equal(scenario_starts(sim, "seal"), 1);
         assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
@@ -618,8 +609,8 @@ int main(void)
         cmocka_unit_test(retry_that_splits_into_two_runs_finishes_the_chain),
         cmocka_unit_test(deletion_records_the_requested_node_that_has_not_started),
         cmocka_unit_test(rewired_chain_records_a_node_that_followed_the_whole_run),
-        cmocka_unit_test(node_that_may_have_owed_a_task_records_the_doubt),
-        cmocka_unit_test(doubt_about_a_task_is_in_status),
+        cmocka_unit_test(missed_task_outlasts_its_request_and_upstream_job),
+        cmocka_unit_test(missed_task_is_in_status_without_its_upstream_job),
         cmocka_unit_test(rewired_chain_adds_no_nodes_to_a_limited_run),
         cmocka_unit_test(single_job_ends_the_limit_to_requested_nodes),
         cmocka_unit_test(retry_finishes_a_chain_on_other_nodes),

@@ -223,6 +223,7 @@ static void offline_node_misses_the_run_from_before_the_edit(void **state)
             sim_node_start(sim->nodes[i]);
         sim_run(sim, MINUTES(4));
         assert_one_run(sim, "main/pack", LEDGER_MISSED);
+        assert_true(is_in_status(node, "main/pack"));
         scenario_end(sim);
     }
 }
@@ -264,6 +265,7 @@ static void late_task_is_missed_if_its_dependency_is_removed(void **state)
     sim_run(sim, MINUTES(15));
     assert_one_run(sim, "main/pack", LEDGER_MISSED);
     assert_int_equal(scenario_starts(sim, "ship"), 0);
+    assert_true(is_in_status(sim->nodes[0], "main/pack"));
     scenario_end(sim);
 }
 

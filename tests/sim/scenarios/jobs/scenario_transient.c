@@ -55,7 +55,8 @@ static void late_nodes_run_it_once(void **state)
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);
     sim_run(sim, MINUTES(1));
-    assert_int_equal(count(sim->nodes[0], "SELECT COUNT(*) FROM item WHERE job GLOB '*.00000000.*'"), 2);
+    assert_int_equal(count(sim->nodes[0], "SELECT COUNT(*) FROM item WHERE job GLOB '*.00000000.*'"),
+                     3); // a claim, a result and the run record
     sim_node_switch_on(sim->nodes[1]);
     sim_run(sim, MINUTES(8));
     sim_node_switch_on(sim->nodes[2]);
