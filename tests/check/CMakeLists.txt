@@ -11,4 +11,4 @@ katydid_test(check.clang NICE NEEDS katydid COMMAND ${python} "${check}_clang.py
 katydid_test(check.tidy NICE NEEDS katydid COMMAND ${python} "${check}_tidy.py" "${CMAKE_BINARY_DIR}" --recent)
 katydid_test(check.tidy_nightly NICE NEEDS katydid COMMAND ${python} "${check}_tidy.py" "${CMAKE_BINARY_DIR}")
 katydid_test(check.reference NEEDS reference COMMAND ${python} "${check}_reference.py" $<TARGET_FILE:reference>)
-katydid_test(check.models NICE COMMAND "${PROJECT_SOURCE_DIR}/tools/checks/models" ^votes)
+katydid_test(check.models NICE COMMAND "${PROJECT_SOURCE_DIR}/tools/checks/models" "^(record|votes)")

@@ -11,7 +11,7 @@ struct schedule;
 struct table_run_request;
 
 // Has the fleet asked about the run `key` once its request has expired, and a skip record written if it has
-// none (reconcile/unrecorded_causes.c). The tasks of a per-node job are left to reconcile/missed_tasks.c.
+// none (reconcile/unrecorded_causes.c). For the tasks of a per-node job, see job/run_record.h.
 void unclaimed_request_inquire(struct schedule *schedule, const struct job *job,
                                const struct attempts_key *key, const struct run_request *request);
 // Like unclaimed_request_inquire(), for an expired request that an edit has overtaken (job/run_version.h).
