@@ -18,12 +18,22 @@ struct control_problem problem_about_node(const struct api *api, const struct no
     return problem_about(CONTROL_OF_NODE, fleet_node_name(api->fleet, id));
 }
 
-static void add_line(struct problems *problems, struct control_problem finding, const struct reason *reason)
+static void set_line(struct problems *problems, size_t at, struct control_problem finding,
+                     const struct reason *reason)
 {
-    problems->reasons[problems->count] = *reason;
-    finding.text = problems->reasons[problems->count].packed;
-    problems->findings[problems->count] = finding;
-    problems->list[problems->count++] = finding.text;
+    problems->reasons[at] = *reason;
+    problems->list[at] = finding.text = problems->reasons[at].packed;
+    problems->findings[at] = finding;
+}
+
+// Returns the last line about a node if those fill more than half of the list, otherwise 0.
+static size_t find_surplus(const struct problems *problems)
+{
+    size_t count = 0, last = 0;
+    for (size_t i = 0; i < problems->count; i++)
+        if (problems->findings[i].topic == CONTROL_OF_NODE && ++count > PROBLEMS_COUNT_MAX / 2)
+            last = i;
+    return last;
 }
 
 void problem_add(struct problem_list *found, struct control_problem finding, struct reason reason)
@@ -36,11 +46,15 @@ void problem_add(struct problem_list *found, struct control_problem finding, str
         if (strcmp(problems->list[i], reason.packed) == 0)
             return; // already listed, for example because several jobs have the same problem
     if (problems->count < PROBLEMS_COUNT_MAX - 1) {
-        add_line(problems, finding, &reason);
+        set_line(problems, problems->count++, finding, &reason);
         return;
     }
+    // Many offline devices must not hide the jobs
+    const size_t surplus = finding.topic == CONTROL_OF_NODE ? 0 : find_surplus(problems);
     *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
-        short_hash(key, bytes_of_text(reason.packed));
+        short_hash(key, bytes_of_text(surplus ? problems->list[surplus] : reason.packed));
+    if (surplus)
+        set_line(problems, surplus, finding, &reason);
 }
 
 void problem_list_finish(struct problem_list *found)
@@ -52,6 +66,6 @@ void problem_list_finish(struct problem_list *found)
         count += found->unlisted[i] != found->unlisted[i - 1];
     const struct reason more = reason_make(REASON_FINDING_MORE, count);
     if (count)
-        add_line(found->problems, problem_about(CONTROL_OF_MORE, ""), &more);
+        set_line(found->problems, found->problems->count++, problem_about(CONTROL_OF_MORE, ""), &more);
     free(found->unlisted);
 }
