@@ -175,6 +175,24 @@ static void event_for_an_offline_worker_is_missed(void **state)
     }
 }
 
+static void missed_run_outlasts_a_change_of_labels(void **state)
+{
+    (void)state;
+    const struct label edge = {"edge", "yes"};
+    struct sim_job job = EVERYWHERE;
+    job.where = (struct labels){.items = &edge, .count = 1};
+    struct sim *sim = begin_without_n3(3, &job);
+    for (size_t i = 0; i < 3; i++)
+        scenario_relabel(sim->nodes[0], sim->nodes[i], false, edge);
+    sim_run(sim, SECONDS(10));
+    emit(sim, "go", MINUTES(1));
+    bring_back_after(sim, MINUTES(3));
+    scenario_relabel(sim->nodes[0], sim->nodes[2], false, (struct label){"edge", "no"});
+    restart_all(sim);
+    assert_one_run(sim, LEDGER_MISSED, 3);
+    scenario_end(sim);
+}
+
 static void each_of_many_offline_workers_gets_a_record(void **state)
 {
     (void)state;
@@ -314,6 +332,7 @@ int main(void)
         cmocka_unit_test(request_for_an_offline_node_is_missed),
         cmocka_unit_test(request_for_an_offline_worker_is_missed),
         cmocka_unit_test(event_for_an_offline_worker_is_missed),
+        cmocka_unit_test(missed_run_outlasts_a_change_of_labels),
         cmocka_unit_test(each_of_many_offline_workers_gets_a_record),
         cmocka_unit_test(request_for_a_node_in_a_partition_is_not_missed),
         cmocka_unit_test(request_for_an_excluded_node_is_missed),
