@@ -61,7 +61,7 @@ target_compile_definitions(io_hot PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT
 target_link_libraries(io_hot PRIVATE core PkgConfig::uv PkgConfig::sqlite)
 add_library(io STATIC ${io_sources} $<TARGET_OBJECTS:io_hot>)
 target_compile_definitions(io PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
-# The agent distrusts a clock that is earlier than the build time (node/core/clock/clock_trust.h). Reproducible builds set that
+# The agent distrusts a clock that is earlier than the build time (node/core/fleet/state/clock_trust.h). Reproducible builds set that
 # time with SOURCE_DATE_EPOCH.
 if(DEFINED ENV{SOURCE_DATE_EPOCH})
     set(built_s "$ENV{SOURCE_DATE_EPOCH}")

@@ -5,8 +5,8 @@
 // quadratic work. Instead a starting node contacts one introducer, chosen among the live members with the
 // lowest ids, and two more if that one does not answer. Introducers learn from the pings which nodes are up,
 // exchange that with three other introducers, and hand out member lists with contact times by anti-entropy
-// (node/core/transport/table_sync.h). Claims learned this way are not gossiped. A newly joined node knows
-// only its inviter and uses that. Seeds play the same role in Cassandra.
+// (node/core/fleet/transport/table_sync.h). Claims learned this way are not gossiped. A newly joined node
+// knows only its inviter and uses that. Seeds play the same role in Cassandra.
 //
 // Introducers have no authority, and unresponsive ones are skipped. Normal gossip resumes when all members
 // have been heard from or the bootstrap period ends. A node that restarts alone resumes after a moment and

@@ -5,7 +5,7 @@
 // signature can raise its version. Claims that jump too far ahead are rejected; otherwise a key thief could
 // use the maximum version and the real node could never override it.
 // If two processes with the same key sign the same version, all nodes keep the bytewise greater body. The two
-// processes decide between themselves which one continues (node/core/clone/clone_detection.h).
+// processes decide between themselves which one continues (node/core/routing/clone/clone_detection.h).
 #ifndef GOSSIP_MEMBER_CLAIMS_H
 #define GOSSIP_MEMBER_CLAIMS_H
 

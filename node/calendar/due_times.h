@@ -51,7 +51,7 @@ uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t unti
 // limits.
 const struct trigger *due_trigger(const struct due *due);
 
-// --- other rules for the same time zone (core/job/local_due_times.h) ---
+// --- other rules for the same time zone (core/jobs/job/local_due_times.h) ---
 
 // Notes the latest claimed due time and its local time. If that local time comes later by our rules,
 // due_next() and due_count_between() leave out the due times up to it, because they have been claimed

@@ -4,21 +4,21 @@
 #ifndef NODE_CORE_CORE_STATE_H
 #define NODE_CORE_CORE_STATE_H
 
-#include "node/core/api/api.h"
-#include "node/core/groups/concurrency_groups.h"
-#include "node/core/handlers/stall_detection.h"
-#include "node/core/ingest/ingest.h"
-#include "node/core/job/jobs.h"
-#include "node/core/membership/fleet_membership.h"
-#include "node/core/ownership/takeover.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/replication/ledger.h"
-#include "node/core/run/local_runs.h"
-#include "node/core/scheduler/schedule.h"
-#include "node/core/state/self.h"
-#include "node/core/transport/net.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/voting/voter.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/net.h"
+#include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/groups/concurrency_groups.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/replication/ledger.h"
+#include "node/core/jobs/run/local_runs.h"
+#include "node/core/jobs/voting/voter.h"
+#include "node/core/requests/api/api.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/routing/handlers/stall_detection.h"
+#include "node/core/scheduling/ownership/takeover.h"
+#include "node/core/scheduling/scheduler/schedule.h"
 
 struct core {
     struct self self;

@@ -192,7 +192,7 @@ struct event {
             uint64_t client;
             struct control_request request;
         } control;
-        const struct webhook_report *webhook; // see triggers/sources/webhooks.h
+        const struct webhook_report *webhook; // see causes/webhooks.h
         struct {
             struct address from;
             struct bytes data;

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/core/state/quarantine.h"
+#include "node/core/fleet/state/quarantine.h"
 #include "node/os/file.h"
 
 enum {

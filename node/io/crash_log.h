@@ -1,4 +1,4 @@
-// crash_log.h - saves the record on which the network process dies, for core/state/quarantine.h.
+// crash_log.h - saves the record on which the network process dies, for core/fleet/state/quarantine.h.
 //
 // A signal handler writes the core's mark to DIR/net/crashes if the event loop faults or aborts. The runner's
 // watchdog sends SIGKILL, which has no handler, so the mark is also written once the loop has spent 0.1 to

@@ -38,7 +38,7 @@ struct attempt {
     uint64_t generation; // the executor's generation
     struct ledger_epoch epoch;
     struct hash
-        definition; // the version named by the result or else the latest claim (core/job/run_version.h)
+        definition; // the version named by the result or else the latest claim (core/jobs/job/run_version.h)
     int64_t definition_ms; // wall time of that claim
     int64_t claimed_ms;
     int64_t started_ms;       // wall time of the start, if the executor has confirmed one; otherwise 0
@@ -61,7 +61,8 @@ struct attempt {
     bool has_started;           // the result shows that the command was started
     bool has_failed_collection; // so `files` lacks some or all of what the command has left
     bool is_assigned;  // this is the occurrence's latest attempt that was sent to this node for execution
-    bool is_deferred;  // on the owner: the executor waits for the next START (core/scheduler/vote_deferral.h)
+    bool is_deferred;  // on the owner: the executor waits for the next START
+                       // (core/scheduling/scheduler/vote_deferral.h)
     bool is_cancelled; // this node, as the job's owner, has cancelled the attempt
 };
 

@@ -1,5 +1,5 @@
 // backlog_row.h - a run that is due and has no claim yet, as the core and the store exchange it
-// (core/backlog/backlog.h).
+// (core/jobs/causes/backlog.h).
 #ifndef NODE_LEDGER_BACKLOG_ROW_H
 #define NODE_LEDGER_BACKLOG_ROW_H
 

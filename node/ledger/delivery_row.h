@@ -1,4 +1,4 @@
-// delivery_row.h - deliveries as the core and the store exchange them (core/deliveries/inbox.h).
+// delivery_row.h - deliveries as the core and the store exchange them (core/jobs/deliveries/inbox.h).
 #ifndef NODE_LEDGER_DELIVERY_ROW_H
 #define NODE_LEDGER_DELIVERY_ROW_H
 

@@ -69,7 +69,7 @@ struct history_item {
     int64_t parent_ms; // if `is_task` is set, the time of the task's fan-out run
 };
 
-struct history_record { // the merged pages and copies of a run record (node/core/job/run_record.h)
+struct history_record { // the merged pages and copies of a run record (node/core/jobs/job/run_record.h)
     int64_t deadline_ms;
     bool is_paced, is_excused;
     struct node_id *nodes; // owned, sorted

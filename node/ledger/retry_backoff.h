@@ -6,7 +6,7 @@
 //
 // An attempt is *waived*, and does not count, if its executor has confirmed no start or has stopped in an
 // orderly way. It still takes a number, since a command may have started unconfirmed. Each claim and result
-// stores how many attempts were waived so far (core/scheduler/confirmed_starts.h).
+// stores how many attempts were waived so far (core/scheduling/scheduler/confirmed_starts.h).
 #ifndef NODE_LEDGER_RETRY_BACKOFF_H
 #define NODE_LEDGER_RETRY_BACKOFF_H
 

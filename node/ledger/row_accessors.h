@@ -70,7 +70,7 @@ bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct
 bool row_decode(struct arena *arena, struct event_row *row);
 // Hashes the item at `index` of a record. The sum over a set of items is the same on every node.
 uint64_t row_digest(const struct hash *record, uint32_t index);
-// Returns true for a page of a run record (node/core/job/run_record.h), for which row_is_summary() holds
+// Returns true for a page of a run record (node/core/jobs/job/run_record.h), for which row_is_summary() holds
 // too.
 bool row_is_run_record(const struct event_row *row);
 struct node_id row_record_page(size_t index); // returns the target of that page, counted from 0

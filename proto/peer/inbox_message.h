@@ -1,5 +1,5 @@
 // inbox_message.h - the body of MESSAGE_INBOX: deliveries of one job, and which of them the sender has
-// (node/core/deliveries/inbox_sync.h).
+// (node/core/jobs/deliveries/inbox_sync.h).
 #ifndef PROTO_PEER_INBOX_MESSAGE_H
 #define PROTO_PEER_INBOX_MESSAGE_H
 

@@ -1,5 +1,5 @@
 // live_run_message.h - the body of MESSAGE_LIVE_RUN: what one node runs of one job, or the answer to that.
-// node/core/scheduler/live_run_reports.h describes the protocol.
+// node/core/scheduling/scheduler/live_run_reports.h describes the protocol.
 #ifndef PROTO_PEER_LIVE_RUN_MESSAGE_H
 #define PROTO_PEER_LIVE_RUN_MESSAGE_H
 

@@ -264,8 +264,8 @@ struct message_takeover_job {
     struct message_range open[MESSAGE_RANGE_MAX]; // due times whose outcome the sender does not know
     // Runs that were started by an event or a request have no due time. `open_causes` has the causes
     // (HASH_SIZE bytes each) of those whose outcome the sender does not know, and `finished` has a tag (8
-    // bytes) for each recent one whose outcome it knows (node/core/ownership/takeover_events.c). Views into
-    // the body.
+    // bytes) for each recent one whose outcome it knows (node/core/scheduling/ownership/takeover_events.c).
+    // Views into the body.
     struct bytes open_causes, finished;
 };
 
@@ -286,7 +286,7 @@ struct message_cursor {
 
 #define MESSAGE_AGE_NONE UINT64_MAX
 
-struct message_evidence {    // how complete the sender's records of a job are (node/core/job/evidence.h)
+struct message_evidence {    // how complete the sender's records of a job are (node/core/jobs/job/evidence.h)
     uint64_t horizon_age_ms; // runs longer ago than this may be unknown to the sender; or MESSAGE_AGE_NONE
     uint64_t lost_age_ms;    // time since its last contact with a node that is offline; or MESSAGE_AGE_NONE
 };
@@ -320,8 +320,8 @@ struct message_promise_job {
     struct message_evidence evidence;
     struct message_open *open; // in the arena
     size_t open_count;
-    // The sender's low-water mark (node/core/job/low_water_mark.h), or 0. The marks follow the list of jobs,
-    // where 1.0.0 ignores them, and are left out if all are 0.
+    // The sender's low-water mark (node/core/jobs/job/low_water_mark.h), or 0. The marks follow the list of
+    // jobs, where 1.0.0 ignores them, and are left out if all are 0.
     int64_t low_water_ms;
     int64_t gap_ms; // follows each mark: the end of the sender's gap if it was the owner, or 0
 };
@@ -399,7 +399,7 @@ struct message_log_entry {
     const char *what;
 };
 
-struct message_health { // one node's view of a job (node/core/alerts/health_check.h)
+struct message_health { // one node's view of a job (node/core/scheduling/alerts/health_check.h)
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     struct health_summary summary;
@@ -424,8 +424,8 @@ void message_forwarded_health_encode(const struct node_id *worker, const struct 
 // One page of a node's metrics. A page with neither `metrics` nor `last_job` means "not ready, retry later".
 struct message_metrics {
     struct message_health_list jobs;
-    // What the node knows of the jobs on attached workers (node/core/alerts/worker_health.h). Since 1.1; sent
-    // as the reply's `latest`.
+    // What the node knows of the jobs on attached workers (node/core/scheduling/alerts/worker_health.h).
+    // Since 1.1; sent as the reply's `latest`.
     struct message_health_list workers;
     char last_job[NAME_JOB_SIZE]; // the next page starts after this job
     // The node's own metrics, on the last page only: an encoded CONTROL_REPLY_METRICS
@@ -457,7 +457,8 @@ struct message_reply {
     const char *preflight_problem;  // for a PREFLIGHT query: why the job could not start, or ""; in the arena
     struct message_metrics metrics; // for a METRICS query: the requested page
     struct bytes history_end;       // where the node's history ends (node/ledger/history_end.h), or empty
-    // Online nodes that may know more about the job (node/core/query/query_targets.h); only in the last reply
+    // Online nodes that may know more about the job (node/core/requests/query/query_targets.h); only in the
+    // last reply
     const struct node_id *referrals;
     size_t referral_count;
     bool refers_to_all;

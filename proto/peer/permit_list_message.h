@@ -1,5 +1,5 @@
 // permit_list_message.h - the messages between a node and the owner of a concurrency group
-// (node/core/groups/concurrency_groups.h).
+// (node/core/jobs/groups/concurrency_groups.h).
 //
 // Both directions use one layout, following the conventions of proto/peer/message.h. MESSAGE_PERMITS lists
 // all permits of the group that a node holds or wants. MESSAGE_PERMITTED is the owner's view of that node's

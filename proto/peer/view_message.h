@@ -1,5 +1,5 @@
 // view_message.h - the body of MESSAGE_VIEW, which a peer sends to an attached worker
-// (node/core/workers/view_sync.h).
+// (node/core/fleet/workers/view_sync.h).
 #ifndef PROTO_PEER_VIEW_MESSAGE_H
 #define PROTO_PEER_VIEW_MESSAGE_H
 

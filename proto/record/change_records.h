@@ -154,7 +154,7 @@ struct event_record { // kind 0x50: a custom event
     struct hash delivery;      // equal for repetitions of one webhook request; zero if the sender gave no id
 
     // The rest is set only in a delivery: a webhook request or a stream's line
-    // (node/core/deliveries/inbox.h).
+    // (node/core/jobs/deliveries/inbox.h).
     struct event_position position;
     uint64_t incarnation;       // of the job
     struct content_ref payload; // takes the place of `data` if that would be too large

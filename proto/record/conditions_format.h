@@ -3,7 +3,7 @@
 //
 // Conditions are part of the signed definition. The runner evaluates them, because only it can read the
 // sensors (node/runner/conditions/); the core holds a due run until they are met
-// (node/core/scheduler/condition_wait.h).
+// (node/core/scheduling/scheduler/condition_wait.h).
 #ifndef PROTO_RECORD_CONDITIONS_FORMAT_H
 #define PROTO_RECORD_CONDITIONS_FORMAT_H
 

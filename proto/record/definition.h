@@ -170,7 +170,7 @@ struct definition_webhook { // lets HTTP requests fire the job's first event tri
 };
 
 struct definition_group { // a concurrency limit shared by jobs of one namespace
-                          // (node/core/groups/concurrency_groups.h)
+                          // (node/core/jobs/groups/concurrency_groups.h)
     char name[NAME_SIZE]; // "" if the job is in no group; the other fields are then unset
     uint32_t limit;       // concurrent runs, 1 to LIMIT_GROUP_COUNT_MAX
     // Key of a node label, such as "rack": the limit then applies separately to each set of nodes with the
@@ -321,9 +321,9 @@ bool definition_has_files(const struct definition *definition);   // the same fo
 bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
 // And for FEATURES_KILL_SETTINGS. `control-group` does not need it, because that is what 1.1.0 does.
 bool definition_needs_kill_settings(const struct definition *definition);
-// Returns true if the job has `restart: always` (node/core/job/services.h).
+// Returns true if the job has `restart: always` (node/core/jobs/job/services.h).
 bool definition_is_service(const struct definition *definition);
-// Returns true if the job has `ensure` (node/core/triggers/sources/ensured_versions.h).
+// Returns true if the job has `ensure` (node/core/jobs/causes/ensured_versions.h).
 bool definition_is_ensured(const struct definition *definition);
 // Returns the job's stream trigger, of which it has at most one, or NULL.
 const struct definition_trigger *definition_find_stream(const struct definition *definition);

@@ -54,7 +54,7 @@ bool features_has(const struct features *features, const char *name);
 const char *features_find_missing(const struct features *features, const struct definition *definition);
 
 // An agent without root announces its one user like two features, which nodes of any version pass on. Their
-// tags are even, unlike those of quarantined jobs (node/core/job/jobs.h).
+// tags are even, unlike those of quarantined jobs (node/core/jobs/job/jobs.h).
 uint32_t features_user_tag(const char *user);
 void features_limit_user(struct features *features, const char *user); // call on features_of_build()
 uint32_t features_missing_user_tag(uint32_t user_tag); // announces that the machine lacks this account
@@ -62,7 +62,7 @@ bool features_allow_user(const struct features *features, uint32_t user_tag);
 bool features_has_tag(const struct features *features, uint32_t tag);
 // Adds or removes a tag. Returns false if nothing has changed, as when the list is full.
 bool features_set_tag(struct features *features, uint32_t tag, bool is_set);
-uint32_t features_problem_tag(unsigned kind); // see node/core/content/data_problems.h
+uint32_t features_problem_tag(unsigned kind); // see node/core/jobs/content/data_problems.h
 
 // The binary of `katydid upgrade` that a node takes. It is announced as one more even tag.
 enum features_platform {

@@ -1,7 +1,8 @@
 // health_summary.h - a job's health as one node sees it, and the rule for combining the views of several
 // nodes.
 //
-// Summaries are computed on demand (node/core/alerts/health_check.h). They are never signed or stored.
+// Summaries are computed on demand (node/core/scheduling/alerts/health_check.h). They are never signed or
+// stored.
 #ifndef PROTO_RECORD_HEALTH_SUMMARY_H
 #define PROTO_RECORD_HEALTH_SUMMARY_H
 

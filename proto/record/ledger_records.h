@@ -61,14 +61,14 @@ struct ledger_occurrence {
 };
 
 // The run that began a chain of dependent runs. Every run of the chain carries the same root, by which a job
-// with several upstream jobs pairs their results (node/core/triggers/sources/upstream_fan_in.h).
+// with several upstream jobs pairs their results (node/core/jobs/causes/upstream_fan_in.h).
 struct ledger_root {
     // The due time, or the time of the event or run request. 0 for file, boot, member and alert triggers,
     // whose time the nodes do not agree on.
     int64_t time_ms;
     struct hash cause; // the first run's cause, or zero if that run has a due time
     // The run request that limits this part of the chain to some nodes, or zero. It is ignored when results
-    // are paired (node/core/triggers/sources/targeted_chain.h).
+    // are paired (node/core/jobs/causes/targeted_chain.h).
     struct hash request;
     // For a dependent run, a hash of the first cause and of the jobs in between; otherwise 0. Together with
     // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.
@@ -157,9 +157,9 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     uint64_t generation;
     struct hash definition;
     // The result of a whole run of a per-node job, written by a replica for downstream jobs alone. Its target
-    // is zero, and it belongs to no attempt (node/core/reconcile/run_summaries.c).
+    // is zero, and it belongs to no attempt (node/core/requests/reconcile/run_summaries.c).
     bool is_summary;
-    // A summary with nodes is one page of a run record instead (node/core/job/run_record.h).
+    // A summary with nodes is one page of a run record instead (node/core/jobs/job/run_record.h).
     bool is_paced; // each node throttles or debounces the cause, so an absent one may owe nothing
     const struct node_id *absent;
     size_t absent_count;

@@ -23,7 +23,7 @@ enum {
 };
 
 enum member_storage { MEMBER_STORAGE_OK, MEMBER_STORAGE_FULL, MEMBER_STORAGE_FAILED };
-// Why a node that answers probes cannot do its work (node/core/membership/stall.h)
+// Why a node that answers probes cannot do its work (node/core/fleet/membership/stall.h)
 enum member_stall {
     MEMBER_STALL_NONE,
     MEMBER_STALL_RECOVERING, // the symptom has gone, but only recently
@@ -32,7 +32,7 @@ enum member_stall {
     MEMBER_STALL_DISK,
     MEMBER_STALL_NO_LINKS,
 };
-// What a node says about itself as a voter (node/core/voting/voter.h)
+// What a node says about itself as a voter (node/core/jobs/voting/voter.h)
 enum member_voter_state {
     MEMBER_VOTER_NONE, // not on the newest voter list that the node knows
     MEMBER_VOTER_READY,

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "node/core/queue/start_forecast.h"
+#include "node/core/jobs/queue/start_forecast.h"
 
 enum { SLOT_COUNT = 8, TURN_COUNT = 20000, FORECAST_COUNT = 9 };
 

@@ -19,19 +19,17 @@ def modules(prefix, names):
 
 
 CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
-    "fleet": "state+membership+transport+workers+clock/clock_trust+clone/clone_state+join/join_sessions",
-    "jobs": "job+run+groups+voting+content+replication+triggers/sources+backlog/backlog+"
-            "deliveries+query/pending_answer+query/subscriptions+query/topics+alerts/job_health+alerts/alert_policy",
-    "scheduling": "triggers+backlog+scheduler+ownership+alerts+deliveries/delivery_runs+deliveries/inbox_upkeep",
-    "requests": "ingest+workers/withdrawals+workers/keys_record+clock+join+query+runs+reconcile api+query/peer_reply",
-    "routing": "handlers+clone+core+core_setup+core_state",
+    "fleet": "state+membership+transport+workers",
+    "jobs": "job+run+groups+voting+content+replication+causes+deliveries+answers",
+    "scheduling": "triggers+backlog+scheduler+ownership+alerts",
+    "requests": "ingest+clock+join+query+runs+reconcile api",
+    "routing": "handlers+clone+../core+../core_setup+../core_state",
 }
 # All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without
 # its subfolders) or a file name without suffix; the file name takes precedence.
-# Some features keep their state in a low module and their handlers in a high one, so they are listed twice.
 ORDER = [
-    *modules("node", "core/event+core/effect calendar+calendar/text core/queue ledger"),
-    *modules("node/core", " ".join(CORE_LAYERS.values())),
+    *modules("node", "core/event+core/effect calendar+calendar/text core/jobs/queue ledger"),
+    *(module for layer, names in CORE_LAYERS.items() for module in modules(f"node/core/{layer}", names)),
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust secrets masking exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),
@@ -109,10 +107,10 @@ def include_violations(path, text):
 
 
 def self_test():
-    assert points_up("node/core/state/a.c", "node/core/job/jobs.h")
-    assert points_up("node/core/api/a.c", "node/core/core_state.h")
+    assert points_up("node/core/fleet/state/a.c", "node/core/jobs/job/jobs.h")
+    assert points_up("node/core/requests/api/a.c", "node/core/core_state.h")
     assert points_up("node/runner/loop/runner.c", "node/io/daemon.h")
-    assert not points_up("node/core/job/a.c", "node/core/state/self.h")
+    assert not points_up("node/core/jobs/job/a.c", "node/core/fleet/state/self.h")
     assert not points_up("node/core/core.c", "node/core/core_state.h")
     assert list(include_violations("node/cli/unlisted/a.c", ""))
     assert cycles_in({"a": {"b"}, "b": {"c"}, "c": {"b"}}) == [["b", "c"]]

@@ -9,7 +9,7 @@ def transitions(path, row, target):
     return {(state, to) for state, targets in rows for to in re.findall(target, targets)}
 
 
-code = transitions("node/core/job/attempt_state.c", r"\[ATTEMPT_(\w+)\] =([^,]*),", r"TO\((\w+)\)")
+code = transitions("node/core/jobs/job/attempt_state.c", r"\[ATTEMPT_(\w+)\] =([^,]*),", r"TO\((\w+)\)")
 text = transitions("ARCHITECTURE.md", r"^\| `([A-Z]+)` \|.*\|(.*)\|$", r"`(\w+)`")
 assert code
 tree.end("states", [f"ARCHITECTURE.md and attempt_state.c differ in {a} -> {b}" for a, b in sorted(code ^ text)], 2)

@@ -4,13 +4,13 @@ import re
 
 import tree
 
-TABLE = "node/core/membership/worker_rules.c"
+TABLE = "node/core/fleet/membership/worker_rules.c"
 KINDS = [  # header, pattern that finds the constants' declaration, their prefix
     ("proto/peer/message.h", r"enum message_type \{(.*?)MESSAGE_TYPE_COUNT", "MESSAGE_"),
     ("proto/transport/datagram_handshake_and_cipher.h", r"enum datagram_kind \{(.*?)\}", "DATAGRAM_"),
     ("proto/peer/gossip_packet.h", r"enum packet_type \{(.*?)\}", "PACKET_"),
     ("gossip/rumor_queue.h", r"enum rumor_class \{(.*?)RUMOR_APP", "RUMOR_"),
-    ("node/core/membership/fleet_membership.h", r"(.*)", "FLEET_CLASS_"),
+    ("node/core/fleet/membership/fleet_membership.h", r"(.*)", "FLEET_CLASS_"),
     ("proto/record/signed_envelope.h", r"enum envelope_kind \{(.*?)\}", "ENVELOPE_"),
 ]
 

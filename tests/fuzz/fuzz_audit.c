@@ -2,7 +2,7 @@
 // An entry must stay the same from peer to peer, and the names in an index must not leave their folder.
 #include <string.h>
 
-#include "node/core/content/task_index.h"
+#include "node/core/jobs/content/task_index.h"
 #include "node/ledger/audit_entry.h"
 #include "tests/fuzz/fuzz.h"
 

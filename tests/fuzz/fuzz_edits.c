@@ -9,7 +9,7 @@
 // No node may crash, spin or start an attempt twice. Every request must be answered. In the end,
 // all nodes must have the same table, and must have compiled the triggers that are in it.
 #include "node/core/core_state.h"
-#include "node/core/ingest/ledger_receive.h"
+#include "node/core/requests/ingest/ledger_receive.h"
 #include "proto/peer/message.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/script.h"

@@ -1,6 +1,6 @@
 #include "tests/fuzz/script_sender.h"
 
-#include "node/core/triggers/sources/member_change_hash.h"
+#include "node/core/jobs/causes/member_change_hash.h"
 #include "node/ledger/boot_cause.h"
 #include "tests/fuzz/runner_fixture.h"
 

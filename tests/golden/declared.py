@@ -7,7 +7,7 @@ import subprocess
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The headers whose named enums are stored or sent, and the exceptions among those enums.
 ENUM_HEADERS = ("proto/record/*.h", "proto/peer/*.h", "proto/transport/*.h", "proto/local/control_protocol.h",
-                "proto/local/metrics_counters.h", "crdt/reconcile_wire.h", "gossip/rumor_queue.h", "node/core/transport/table_sync.h")
+                "proto/local/metrics_counters.h", "crdt/reconcile_wire.h", "gossip/rumor_queue.h", "node/core/fleet/transport/table_sync.h")
 INTERNAL_ENUMS = {"datagram_state", "datagram_direction", "stream_state", "stream_event_kind"}
 # The fields of the control protocol are named after their struct members. These had other names in 1.0.
 FIELDS_OF_1_0 = {

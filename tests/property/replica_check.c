@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/job/signer_check.h"
+#include "node/core/jobs/job/signer_check.h"
 #include "node/ledger/row_accessors.h"
 #include "tests/property/trial.h"
 #include "tests/unit/support/support_core.h"

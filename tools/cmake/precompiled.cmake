@@ -4,7 +4,7 @@
 set(headers_proto proto/base/base.h stdlib.h)
 set(headers_crdt crdt/table_record.h stdlib.h)
 set(headers_gossip gossip/state.h stdlib.h)
-set(headers_core node/core/job/jobs.h node/core/membership/fleet_membership.h node/core/state/self.h stdlib.h)
+set(headers_core node/core/jobs/job/jobs.h node/core/fleet/membership/fleet_membership.h node/core/fleet/state/self.h stdlib.h)
 set(headers_io proto/local/runner_frame.h proto/reason/reason.h proto/record/definition.h errno.h fcntl.h stdlib.h unistd.h)
 set(headers_store node/io/store/database.h stdlib.h)
 set(headers_cli node/cli/client/session.h proto/reason/reason.h stdlib.h unistd.h)

@@ -1,4 +1,4 @@
-/* run_record.pml - the merge of a run record (node/core/job/run_record.h).
+/* run_record.pml - the merge of a run record (node/core/jobs/job/run_record.h).
  *
  * Two replicas may each write a record of one run, from their own view of the labels, while the nodes write
  * their tasks' results. Rows arrive in any order, and labels change at any time. The model checks that

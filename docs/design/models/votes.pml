@@ -1,4 +1,4 @@
-/* votes.pml - model of protocol rules 9 and 10 (../protocol.md): at-most-once runs. It follows node/core/voting and
+/* votes.pml - model of protocol rules 9 and 10 (../protocol.md): at-most-once runs. It follows node/core/jobs/voting and
    node/runner/trust/ballot_box.c.
 
    Runners contend for one task. The property: the task starts again only as a later attempt, after it has failed.

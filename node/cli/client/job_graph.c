@@ -2,7 +2,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/calendar/text/job_text.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 

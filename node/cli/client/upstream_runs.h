@@ -3,7 +3,7 @@
 #define NODE_CLI_CLIENT_UPSTREAM_RUNS_H
 
 #include "node/cli/client/client.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 
 struct upstream_run {
     char job[NAME_JOB_SIZE];

@@ -9,7 +9,7 @@
 #include "node/cli/client/client.h"
 #include "node/cli/doctor/report.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/core/api/status_problems.h"
+#include "node/core/requests/api/status_problems.h"
 
 enum {
     DOCTOR_BUDGET_MS = 20000, // total time for `doctor`; after it, no more jobs are examined

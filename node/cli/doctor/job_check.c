@@ -359,7 +359,7 @@ static int examine_one(struct survey *survey)
     return status == COMMAND_DONE ? print_failure("the job was added a moment ago; try again") : status;
 }
 
-// Reports the upstream jobs that workers get whole (core/workers/upstream_outlines.h).
+// Reports the upstream jobs that workers get whole (core/fleet/workers/upstream_outlines.h).
 static void check_outlines(const struct survey *survey)
 {
     const char *patterns = (const char *)survey->worker_upstreams.data;

@@ -15,7 +15,7 @@
 #include "node/cli/files/archive.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
-#include "node/core/content/task_index.h"
+#include "node/core/jobs/content/task_index.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/sandbox/confine_process.h"

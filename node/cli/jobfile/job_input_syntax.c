@@ -4,7 +4,7 @@
 
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "proto/record/step_values.h"
 
 static const char RAW[] = ":raw";

@@ -7,7 +7,7 @@
 #define NODE_CLI_NOTIFY_ALERT_MESSAGE_H
 
 #include "node/cli/client/client.h"
-#include "node/core/alerts/alert_policy.h"
+#include "node/core/jobs/job/alert_policy.h"
 
 enum {
     ALERT_MESSAGE_TITLE_SIZE = 256,

@@ -2,9 +2,9 @@
 // such jobs.
 //
 // An alert channel is an ordinary job in the namespace DEFINITION_CHANNELS. Alerts trigger it
-// (node/core/alerts/alert_trigger.h), except for a heartbeat channel, which runs periodically. Its command is
-// `katydid notify send`, which reads the destination from standard input. A channel can therefore be signed,
-// exported, paused, taken over and inspected like any other job.
+// (node/core/scheduling/alerts/alert_trigger.h), except for a heartbeat channel, which runs periodically. Its
+// command is `katydid notify send`, which reads the destination from standard input. A channel can therefore
+// be signed, exported, paused, taken over and inspected like any other job.
 #ifndef NODE_CLI_NOTIFY_CHANNEL_DEFINITION_H
 #define NODE_CLI_NOTIFY_CHANNEL_DEFINITION_H
 

@@ -8,7 +8,7 @@
 #include "node/calendar/due_times.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/output/print.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/guarantee.h"
 #include "proto/base/typo_suggestion.h"
 

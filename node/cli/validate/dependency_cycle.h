@@ -2,7 +2,7 @@
 //
 // The graph holds the fleet's job table plus the definitions that the command is about to sign. A pattern
 // matches every job except the job itself, and `*` does not match hooks; the agents apply the same rule
-// (node/core/triggers/sources/upstream_fan_in.h). Two users can still create a cycle by adding jobs at the
+// (node/core/jobs/causes/upstream_fan_in.h). Two users can still create a cycle by adding jobs at the
 // same moment. The limit on starts per hour then contains it.
 #ifndef NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
 #define NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H

@@ -3,7 +3,7 @@
 // If the upstream jobs descend from one job or event, their runs are paired by root and the trigger gets no
 // window. Otherwise the window is the schedule of the least frequent upstream job; among equally frequent
 // ones, that which comes first after the longest gap. The choice is written into the definition, so that
-// editing one job never changes what another means (node/core/triggers/sources/upstream_fan_in.h).
+// editing one job never changes what another means (node/core/jobs/causes/upstream_fan_in.h).
 #ifndef NODE_CLI_VALIDATE_JOIN_KEY_H
 #define NODE_CLI_VALIDATE_JOIN_KEY_H
 

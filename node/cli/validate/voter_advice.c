@@ -7,7 +7,7 @@
 #include "crdt/voter_list.h"
 #include "node/calendar/due_times.h"
 #include "node/cli/output/print.h"
-#include "node/core/membership/voter_view.h"
+#include "node/core/fleet/membership/voter_view.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 

@@ -2,7 +2,7 @@
 #ifndef NODE_IO_HTTP_WEBHOOK_REQUEST_H
 #define NODE_IO_HTTP_WEBHOOK_REQUEST_H
 
-#include "node/core/triggers/sources/webhooks.h"
+#include "node/core/jobs/causes/webhooks.h"
 #include "node/io/http/http_server.h"
 #include "proto/base/work_budget.h"
 

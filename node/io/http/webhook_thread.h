@@ -9,7 +9,7 @@
 
 #include <uv.h>
 
-#include "node/core/triggers/sources/webhooks.h"
+#include "node/core/jobs/causes/webhooks.h"
 #include "node/io/event_feed.h"
 
 struct webhook_thread;

@@ -5,7 +5,7 @@
 // and its second-hand entries have another:
 //
 //   3 parts       `status` warns
-//   4 parts       the core refuses the key's work (core/ingest/audit_gate.h)
+//   4 parts       the core refuses the key's work (core/requests/ingest/audit_gate.h)
 //   5 parts       and also its pauses, cancellations and deletions
 //   6 parts       what the core cannot refuse leaves only a gap
 #ifndef NODE_IO_STORE_AUDIT_TABLE_H

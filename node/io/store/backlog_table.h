@@ -1,4 +1,4 @@
-// backlog_table.h - the table of the runs that wait for their claim (core/backlog/backlog.h).
+// backlog_table.h - the table of the runs that wait for their claim (core/jobs/causes/backlog.h).
 //
 // The functions work inside the caller's transaction, and return 0 or an error of database_run().
 #ifndef NODE_IO_STORE_BACKLOG_TABLE_H

@@ -1,4 +1,5 @@
-// chunk_table.h - the index of the content store (node/core/content/content.h), and its garbage collection.
+// chunk_table.h - the index of the content store (node/core/jobs/content/content.h), and its garbage
+// collection.
 //
 // A row says that a chunk is part of some content of a job, and where its bytes are (pack_files.h). Rows
 // with the same hash share the bytes. A database without packs, such as one in memory, has the bytes

@@ -1,5 +1,5 @@
 // job_records.h - queries for the ledger records of a job, which nodes compare in anti-entropy
-// (node/core/replication/anti_entropy.h).
+// (node/core/jobs/replication/anti_entropy.h).
 #ifndef NODE_IO_STORE_JOB_RECORDS_H
 #define NODE_IO_STORE_JOB_RECORDS_H
 

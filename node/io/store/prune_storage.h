@@ -3,9 +3,9 @@
 //
 // A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
 // History is therefore deleted by due time, together with all items that cover that time. The newest deleted
-// due time becomes the job's low-water mark (core/job/low_water_mark.h). No limit deletes the record of a run
-// while its event or run request is stored, because that would start the run again.
-// The functions work inside the caller's transaction.
+// due time becomes the job's low-water mark (core/jobs/job/low_water_mark.h). No limit deletes the record of
+// a run while its event or run request is stored, because that would start the run again. The functions work
+// inside the caller's transaction.
 #ifndef NODE_IO_STORE_PRUNE_STORAGE_H
 #define NODE_IO_STORE_PRUNE_STORAGE_H
 

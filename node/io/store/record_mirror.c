@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/core/clone/clone_state.h"
+#include "node/core/fleet/state/clone_state.h"
 #include "node/io/store/redo_entry.h"
 #include "node/io/store/row_writer.h"
 #include "node/os/disk_budget.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "node/core/clock/clock_trust.h"
+#include "node/core/fleet/state/clock_trust.h"
 #include "node/io/store/audit_table.h"
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/chunk_table.h"

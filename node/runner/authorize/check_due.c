@@ -61,8 +61,8 @@ static bool is_plain_interval(const struct definition *definition, const struct 
            !definition->not_after_ms && !definition->max_clock_error_ms;
 }
 
-// Checks a fill-in run (core/triggers/interval_fill_in.h). Nothing proves that the clock went back, so each
-// occurrence costs one period, like a start with a clock offset.
+// Checks a fill-in run (core/scheduling/triggers/interval_fill_in.h). Nothing proves that the clock went
+// back, so each occurrence costs one period, like a start with a clock offset.
 static int verify_fill_in(struct check *check, const struct definition_trigger *trigger)
 {
     if (!is_plain_interval(&check->definition, trigger) || check->definition.due_count)

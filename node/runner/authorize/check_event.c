@@ -10,8 +10,8 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
-#include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/member_change_hash.h"
+#include "node/core/jobs/causes/member_change_hash.h"
+#include "node/core/jobs/job/alert_policy.h"
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/ensure_cause.h"
 #include "node/ledger/occurrence_id.h"
@@ -288,7 +288,7 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
 }
 
 // Returns the unsuccessful record that the proof's first result repeats, or NULL. The start then has that
-// record's cause (core/triggers/sources/retried_task.h). Both must have the same job and root, and be either
+// record's cause (core/jobs/causes/retried_task.h). Both must have the same job and root, and be either
 // tasks of this node or results of whole runs.
 static const struct proofs_result *find_repeated_task(const struct check *check,
                                                       const struct definition_trigger *trigger,

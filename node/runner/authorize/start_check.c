@@ -277,7 +277,7 @@ static int rule_target(struct check *check)
     return 0;
 }
 
-// Returns when the run became due, once check_due() has verified its cause. core/job/run_version.c must
+// Returns when the run became due, once check_due() has verified its cause. core/jobs/job/run_version.c must
 // predict the answer.
 static struct definition_due find_due(const struct check *check)
 {

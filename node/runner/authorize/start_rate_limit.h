@@ -8,7 +8,7 @@
 // An anchored interval may start on a machine whose clock is wrong, using the offset that the network process
 // reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
 // boot. The bucket holds up to RATE_LIMIT_SAVED_MAX starts (the most that can queue up) and initially allows
-// two. Fill-in runs (core/triggers/interval_fill_in.h) draw on the same bucket.
+// two. Fill-in runs (core/scheduling/triggers/interval_fill_in.h) draw on the same bucket.
 #ifndef NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
 #define NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
 

@@ -21,7 +21,7 @@
 //                                    path is written \n or \\, as `printf %b` reads it
 //             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove, move or write
 //             KATYDID_FILE_MORE      the number of changed files that are left for the next runs
-//     alert   KATYDID_ALERT          the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
+//     alert   KATYDID_ALERT          the alert, for `katydid notify send` (node/core/jobs/job/alert_policy.h)
 //     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
 //
@@ -33,7 +33,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/trigger_text.h"
-#include "node/core/triggers/sources/member_change_hash.h"
+#include "node/core/jobs/causes/member_change_hash.h"
 #include "node/runner/loop/runner_state.h"
 
 // Returns the value of KATYDID_CAUSE, which tells a command what triggered it, such as "schedule" or "event".

@@ -8,7 +8,7 @@
 #ifndef NODE_RUNNER_TRUST_TRIGGER_PROOFS_H
 #define NODE_RUNNER_TRUST_TRIGGER_PROOFS_H
 
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/record_signer.h"
 #include "proto/record/change_records.h"
 

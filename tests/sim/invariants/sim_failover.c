@@ -1,8 +1,8 @@
 #include "tests/sim/invariants/sim_failover.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
-#include "node/core/job/owner_ranking.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "proto/base/arena.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_client.h"

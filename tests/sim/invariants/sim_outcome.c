@@ -2,7 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
-#include "node/core/scheduler/poison_guard.h"
+#include "node/core/scheduling/scheduler/poison_guard.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"

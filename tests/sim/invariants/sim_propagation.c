@@ -1,7 +1,7 @@
 #include "tests/sim/invariants/sim_propagation.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
+#include "node/core/jobs/job/jobs.h"
 #include "node/ledger/attempt_table.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"

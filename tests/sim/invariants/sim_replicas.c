@@ -1,8 +1,8 @@
 #include "tests/sim/invariants/sim_replicas.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/owner_ranking.h"
-#include "node/core/replication/replication.h"
+#include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/jobs/replication/replication.h"
 #include "proto/base/ids.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_clone.h"

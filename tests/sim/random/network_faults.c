@@ -1,6 +1,6 @@
 // network_faults.c - the lasting conditions and the faults of a network run (network_run.h).
 #include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
+#include "node/core/jobs/job/jobs.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/random/network_run.h"
 #include "tests/sim/world/sim_net.h"

@@ -1,6 +1,6 @@
 // planted_votes.c - the planted bugs of voters, executors and the runner's check of votes.
-#include "node/core/state/self.h"
-#include "node/core/voting/voter.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/voting/voter.h"
 #include "node/runner/trust/ballot_box.h"
 #include "tests/sim/random/planted_bugs.h"
 

@@ -26,7 +26,7 @@ static void power_on(struct sim *sim, void *context, uint64_t number)
 }
 
 // Returns the passive clone that a random node would report to the operator
-// (node/core/api/status_problems.c), or NULL.
+// (node/core/requests/api/status_problems.c), or NULL.
 static struct sim_node *find_clone(struct random_run *world)
 {
     struct sim *sim = world->sim;

@@ -2,7 +2,7 @@
 #include "crdt/job_table.h"
 #include "gossip/gossip.h"
 #include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
+#include "node/core/jobs/job/jobs.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/ledger_records.h"

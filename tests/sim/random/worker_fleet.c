@@ -15,7 +15,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/owner_ranking.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "node/os/clock.h"
 
 #include <malloc.h>

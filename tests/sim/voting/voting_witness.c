@@ -2,7 +2,7 @@
 //
 // A run is identified by its job and date. The date of a dependent run comes from the upstream results that
 // its runner is shown, so two starts count as one run whatever ids the scheduler gives them.
-#include "node/core/voting/vote_store.h"
+#include "node/core/jobs/voting/vote_store.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/text.h"
 #include "tests/sim/voting/voting_world.h"

@@ -3,7 +3,7 @@
 #ifndef TESTS_SIM_WORLD_SIM_CLIENT_H
 #define TESTS_SIM_WORLD_SIM_CLIENT_H
 
-#include "node/core/triggers/sources/webhooks.h"
+#include "node/core/jobs/causes/webhooks.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_job.h"

@@ -1,7 +1,7 @@
 #include "tests/sim/world/sim_content.h"
 
-#include "node/core/content/swarm.h"
 #include "node/core/core_state.h"
+#include "node/core/jobs/content/swarm.h"
 
 // Brings the node's time up to date, and lets it perform its pending effects.
 static void step(struct sim_node *node)

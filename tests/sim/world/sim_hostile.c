@@ -2,7 +2,7 @@
 
 #include "node/core/core_state.h"
 #include "node/core/event.h"
-#include "node/core/transport/links.h"
+#include "node/core/fleet/transport/links.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"

@@ -1,9 +1,9 @@
 #include "tests/sim/world/sim_inject.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/event_log.h"
-#include "node/core/triggers/manual_runs.h"
-#include "node/core/triggers/triggers.h"
+#include "node/core/jobs/job/event_log.h"
+#include "node/core/scheduling/triggers/manual_runs.h"
+#include "node/core/scheduling/triggers/triggers.h"
 #include "node/ledger/finished_causes.h"
 #include "tests/unit/support/support_force.h"
 

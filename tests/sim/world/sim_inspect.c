@@ -1,11 +1,11 @@
 #include "tests/sim/world/sim_inspect.h"
 
 #include "gossip/overload.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/core_state.h"
-#include "node/core/membership/worker_refusals.h"
-#include "node/core/transport/links.h"
-#include "node/core/transport/relayed_links.h"
+#include "node/core/fleet/membership/worker_refusals.h"
+#include "node/core/fleet/state/clock_trust.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/fleet/transport/relayed_links.h"
 #include "tests/sim/world/sim_clone.h"
 
 #include <stdlib.h>

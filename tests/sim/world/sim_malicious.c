@@ -2,8 +2,8 @@
 
 #include "node/core/core_state.h"
 #include "node/core/event.h"
-#include "node/core/job/jobs.h"
-#include "node/core/transport/links.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/job/jobs.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"

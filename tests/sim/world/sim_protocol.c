@@ -1,11 +1,11 @@
 #include "tests/sim/world/sim_protocol.h"
 
 #include "node/core/core_state.h"
-#include "node/core/deliveries/inbox_sync.h"
-#include "node/core/handlers/link_loss.h"
-#include "node/core/transport/links.h"
-#include "node/core/transport/relayed_links.h"
-#include "node/core/transport/table_sync.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/fleet/transport/relayed_links.h"
+#include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/deliveries/inbox_sync.h"
+#include "node/core/routing/handlers/link_loss.h"
 
 struct sim_protocol_hop sim_protocol_hop(const struct net *net, const struct node_id *to)
 {

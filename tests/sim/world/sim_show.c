@@ -1,9 +1,9 @@
 #include "tests/sim/world/sim_show.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
-#include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet_membership.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"

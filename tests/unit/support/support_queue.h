@@ -3,7 +3,7 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_QUEUE_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_QUEUE_H
 
-#include "node/core/queue/run_queue.h"
+#include "node/core/jobs/queue/run_queue.h"
 
 void support_queue_init(struct queue *queue, const char *capacity, const char *discipline);
 void support_queue_choose(struct queue *queue, const char *discipline, uint64_t now_ms);

@@ -14,7 +14,7 @@
 #include "node/cli/commands/fleet/upgrade_step.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
-#include "node/core/queue/discipline_setting.h"
+#include "node/core/jobs/queue/discipline_setting.h"
 #include "node/io/http/http_auth.h"
 #include "node/io/store/schema.h"
 #include "node/os/capacity.h"

@@ -440,7 +440,7 @@ static void print_joined(const struct command_line *line, const struct joining *
         print_line("next   %s", advice);
 }
 
-// A worker attaches only if all peers serve views (node/core/workers/keys_record.h).
+// A worker attaches only if all peers serve views (node/core/requests/ingest/keys_record.h).
 static bool has_views(const struct join_verify *new_node)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&new_node->directory, node));)

@@ -14,7 +14,7 @@
 #include "node/cli/output/table_grid.h"
 #include "node/cli/output/wrap.h"
 #include "node/cli/validate/voter_advice.h"
-#include "node/core/membership/voter_view.h"
+#include "node/core/fleet/membership/voter_view.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 

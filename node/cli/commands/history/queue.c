@@ -9,7 +9,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/queue_row.h"
 #include "node/cli/output/table_grid.h"
-#include "node/core/queue/discipline_setting.h"
+#include "node/core/jobs/queue/discipline_setting.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 

@@ -27,7 +27,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"

@@ -6,7 +6,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
 #include "node/cli/output/terminal_escaping.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
-#include "node/core/triggers/sources/member_change_hash.h"
+#include "node/core/jobs/causes/member_change_hash.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"

@@ -9,7 +9,7 @@
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"

@@ -30,7 +30,7 @@
 #include "node/cli/output/wrap.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
-#include "node/core/triggers/backfill.h"
+#include "node/core/scheduling/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"

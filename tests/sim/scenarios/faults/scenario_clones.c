@@ -5,7 +5,7 @@
 #include "tests/sim/world/sim_inspect_job.h"
 #include "tests/sim/world/sim_report.h"
 
-#include "node/core/clone/clone_state.h"
+#include "node/core/fleet/state/clone_state.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/record/definition.h"

@@ -3,7 +3,7 @@
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/job/open_occurrences.h"
+#include "node/core/jobs/job/open_occurrences.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_trust.h"

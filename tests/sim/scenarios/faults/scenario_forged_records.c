@@ -5,8 +5,8 @@
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/ingest/ledger_apply.h"
-#include "node/core/ownership/takeover.h"
+#include "node/core/requests/ingest/ledger_apply.h"
+#include "node/core/scheduling/ownership/takeover.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
 #include "proto/local/control_protocol.h"

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/core/voting/voter.h"
+#include "node/core/jobs/voting/voter.h"
 #include "node/runner/trust/ballot_box.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect.h"

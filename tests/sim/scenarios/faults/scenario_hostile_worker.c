@@ -1,8 +1,8 @@
 // scenario_hostile_worker.c - a worker sends anything it likes for five minutes. The outcomes, history and
 // health of the jobs that do not run on it equal those of a run without the attack, and it learns nothing of
 // them.
-#include "node/core/membership/worker_refusals.h"
-#include "node/core/membership/worker_rules.h"
+#include "node/core/fleet/membership/worker_refusals.h"
+#include "node/core/fleet/membership/worker_rules.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "tests/sim/world/scenario.h"

@@ -1,6 +1,6 @@
 // scenario_intervals.c - interval jobs on nodes with a wrong clock follow fleet time and record no future due
 // times.
-#include "node/core/clock/clock_trust.h"
+#include "node/core/fleet/state/clock_trust.h"
 #include "tests/sim/world/scenario.h"
 
 #include <stdlib.h>

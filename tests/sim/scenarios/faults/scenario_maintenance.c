@@ -3,7 +3,7 @@
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/membership/contact_history.h"
+#include "node/core/fleet/membership/contact_history.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 

@@ -2,8 +2,8 @@
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect.h"
 
-#include "node/core/transport/links.h"
-#include "node/core/transport/paths.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/fleet/transport/paths.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>

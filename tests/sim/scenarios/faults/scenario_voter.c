@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/core/voting/vote_store.h"
+#include "node/core/jobs/voting/vote_store.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_protocol.h"

@@ -2,7 +2,7 @@
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_report.h"
 
-#include "node/core/alerts/alert_policy.h"
+#include "node/core/jobs/job/alert_policy.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 // scenario_alerts.c - alert channels: each alert is sent once, and is sent despite node deaths and
 // partitions.
-#include "node/core/alerts/alert_policy.h"
+#include "node/core/jobs/job/alert_policy.h"
 #include "tests/sim/world/scenario.h"
 
 #include <stdio.h>

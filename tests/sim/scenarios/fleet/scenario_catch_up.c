@@ -5,9 +5,9 @@
 #include "tests/sim/world/sim_inspect_job.h"
 #include "tests/sim/world/sim_protocol.h"
 
-#include "node/core/ingest/ledger_apply.h"
-#include "node/core/replication/anti_entropy.h"
-#include "node/core/transport/links.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/replication/anti_entropy.h"
+#include "node/core/requests/ingest/ledger_apply.h"
 #include "tests/sim/invariants/sim_replicas.h"
 
 #include <sqlite3.h>

@@ -1,5 +1,5 @@
 // scenario_dropped_requests.c - what `status` says about dropped requests, and about jobs that run nowhere.
-#include "node/core/job/lost_requests.h"
+#include "node/core/jobs/job/lost_requests.h"
 #include "tests/sim/scenarios/jobs/missed_work.h"
 
 static const struct sim_job ONCE = {

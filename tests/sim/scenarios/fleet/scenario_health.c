@@ -1,7 +1,7 @@
 // scenario_health.c - overdue jobs, pending retries and sleeping nodes, as every view and every node reports
 // them, and the alerts that they cause.
-#include "node/core/alerts/alert_policy.h"
-#include "node/core/alerts/job_health.h"
+#include "node/core/jobs/job/alert_policy.h"
+#include "node/core/jobs/job/job_health.h"
 #include "proto/record/authority_records.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_fleet.h"

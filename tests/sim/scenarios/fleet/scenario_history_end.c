@@ -1,5 +1,5 @@
 // scenario_history_end.c - queries say where pruned history ends, and the size limit spares short histories.
-#include "node/core/replication/anti_entropy.h"
+#include "node/core/jobs/replication/anti_entropy.h"
 #include "node/io/store/prune_storage.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"

@@ -8,7 +8,7 @@
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/job/owner_ranking.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "node/os/clock.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 // scenario_kept_files.c - which of five peers and two workers keep attached and collected files.
-#include "node/core/job/owner_ranking.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "proto/record/transient_job.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_content.h"

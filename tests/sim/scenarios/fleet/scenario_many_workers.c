@@ -1,7 +1,7 @@
 // scenario_many_workers.c - peers answer for a fleet of workers that are too many to ask.
-#include "node/core/alerts/alert_policy.h"
-#include "node/core/alerts/job_health.h"
-#include "node/core/job/worker_scope.h"
+#include "node/core/jobs/job/alert_policy.h"
+#include "node/core/jobs/job/job_health.h"
+#include "node/core/jobs/job/worker_scope.h"
 #include "node/ledger/attempt_table.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect.h"

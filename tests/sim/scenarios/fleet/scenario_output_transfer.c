@@ -4,8 +4,8 @@
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/job/owner_ranking.h"
-#include "node/core/transport/net.h"
+#include "node/core/fleet/transport/net.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_clone.h"
 

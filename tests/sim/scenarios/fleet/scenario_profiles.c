@@ -4,7 +4,7 @@
 #include "tests/sim/world/sim_report.h"
 
 #include "gossip/monitors.h"
-#include "node/core/clock/clock_trust.h"
+#include "node/core/fleet/state/clock_trust.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 // scenario_queries.c - queries reach the nodes that know something, over a bounded number of links.
-#include "node/core/api/watch_tree.h"
-#include "node/core/job/owner_ranking.h"
-#include "node/core/query/query_window.h"
-#include "node/core/transport/links.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/requests/api/watch_tree.h"
+#include "node/core/requests/query/query_window.h"
 #include "node/io/store/prune_storage.h"
 #include "node/ledger/run_outcome.h"
 #include "tests/sim/world/scenario.h"

@@ -2,7 +2,7 @@
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/transport/net.h"
+#include "node/core/fleet/transport/net.h"
 #include "node/io/store/prune_storage.h"
 
 #include <stdio.h>

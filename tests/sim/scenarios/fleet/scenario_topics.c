@@ -1,6 +1,6 @@
 // scenario_topics.c - waiting clients cause few queries, hear of changes at once, and survive lost notices.
-#include "node/core/query/topics.h"
-#include "node/core/transport/net.h"
+#include "node/core/fleet/transport/net.h"
+#include "node/core/jobs/answers/topics.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect_job.h"
 

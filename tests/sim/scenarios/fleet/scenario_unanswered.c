@@ -1,6 +1,6 @@
 // scenario_unanswered.c - no report calls a job healthy without an answer from its owner, and queries outlast
 // packet loss and broken links.
-#include "node/core/query/pending_answer.h"
+#include "node/core/jobs/answers/pending_answer.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect.h"
 

@@ -1,6 +1,6 @@
 // scenario_watch.c - a client that watches one node gets events from all nodes, and causes no traffic after
 // it leaves.
-#include "node/core/query/subscriptions.h"
+#include "node/core/jobs/answers/subscriptions.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect.h"
 

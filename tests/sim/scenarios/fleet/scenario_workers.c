@@ -2,7 +2,7 @@
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_report.h"
 
-#include "node/core/backlog/backlog.h"
+#include "node/core/jobs/causes/backlog.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/reason/reason.h"

@@ -1,5 +1,5 @@
 // scenario_abandoned_joins.c - every window or chain that a join gives up gets a row, however it was opened.
-#include "node/core/triggers/sources/open_joins.h"
+#include "node/core/jobs/causes/open_joins.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inject.h"
 

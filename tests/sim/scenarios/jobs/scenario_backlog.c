@@ -1,8 +1,8 @@
 // scenario_backlog.c - accepted work waits until it runs or is cancelled, and runs in order.
-#include "node/core/backlog/backlog.h"
-#include "node/core/job/jobs.h"
-#include "node/core/scheduler/schedule.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/jobs/causes/backlog.h"
+#include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/scheduling/scheduler/schedule.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inject.h"
 #include "tests/sim/world/sim_inspect.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduling/scheduler/schedule.h"
 
 #define READING "battery at 12 %, needs 30 %"
 

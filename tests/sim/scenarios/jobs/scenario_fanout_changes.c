@@ -3,7 +3,7 @@
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/job/jobs.h"
+#include "node/core/jobs/job/jobs.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_malicious.h"
 

@@ -1,6 +1,6 @@
 // scenario_joins.c - jobs that wait for several upstream jobs: paired by root or by window, across restarts
 // and failovers.
-#include "node/core/triggers/sources/open_joins.h"
+#include "node/core/jobs/causes/open_joins.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inject.h"
 #include "tests/sim/world/sim_inspect.h"

@@ -1,6 +1,6 @@
 // scenario_queue.c - the run queue under overload: runs wait or are frozen, and faults occur in the meantime.
-#include "node/core/queue/discipline_setting.h"
-#include "node/core/run/local_runs.h"
+#include "node/core/jobs/queue/discipline_setting.h"
+#include "node/core/jobs/run/local_runs.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inject.h"

@@ -3,7 +3,7 @@
 #include "tests/sim/world/sim_inject.h"
 #include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/scheduler/remote_dispatch.h"
+#include "node/core/scheduling/scheduler/remote_dispatch.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>

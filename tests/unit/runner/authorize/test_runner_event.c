@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/member_change_hash.h"
+#include "node/core/jobs/causes/member_change_hash.h"
+#include "node/core/jobs/job/alert_policy.h"
 #include "node/ledger/boot_cause.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/runner/support_attack.h"

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
 #include "proto/record/authority_records.h"

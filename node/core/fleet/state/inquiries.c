@@ -1,0 +1,115 @@
+#include "node/core/fleet/state/inquiries.h"
+
+#include "node/core/fleet/state/self.h"
+#include "node/ledger/attempt_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { CLAIMS_DELAY_MS = 10 * 1000 }; // time for the last records to arrive
+
+static int compare(const struct tree_node *node, const void *key)
+{
+    const struct inquiry *a = (const void *)node, *b = key;
+    int order =
+        a->kind != b->kind ? (int)a->kind - (int)b->kind : attempts_series_compare(&a->subject, &b->subject);
+    if (!order)
+        order = ORDER_OF(a->subject.due_ms, b->subject.due_ms);
+    return order ? order : memcmp(&a->subject.cause, &b->subject.cause, HASH_SIZE);
+}
+
+void inquiries_init(struct inquiries *inquiries, timer_callback *on_due, void *context)
+{
+    *inquiries = (struct inquiries){.on_due = on_due, .context = context};
+    tree_init(&inquiries->all, compare);
+}
+
+static void free_inquiry(struct inquiry *inquiry)
+{
+    free(inquiry->detail);
+    free(inquiry->list);
+    free(inquiry);
+}
+
+void inquiries_deinit(struct inquiries *inquiries)
+{
+    while (inquiries->all.count)
+        free_inquiry(tree_pop_any(&inquiries->all));
+}
+
+struct inquiry *inquiry_find(const struct self *self, enum inquiry_kind kind,
+                             const struct ledger_occurrence *subject)
+{
+    return tree_find(&self->inquiries.all, &(struct inquiry){.kind = kind, .subject = *subject});
+}
+
+struct ledger_occurrence inquiry_about(const char *job)
+{
+    return attempts_occurrence(job, 0, &(struct attempts_key){0});
+}
+
+struct inquiry *inquiry_next(const struct self *self, enum inquiry_kind kind, const char *job,
+                             const struct inquiry *last)
+{
+    if (!self->inquiries.queues[kind].count)
+        return NULL;
+    struct inquiry before = {.kind = kind, .subject = inquiry_about(job)};
+    before.subject.due_ms = -1;
+    struct inquiry *next = tree_find_after(&self->inquiries.all, last ? last : &before);
+    return next && next->kind == kind && strcmp(next->subject.job, job) == 0 ? next : NULL;
+}
+
+void inquiry_wake(struct self *self, struct inquiry *inquiry, uint64_t delay_ms)
+{
+    timer_start(&self->timers, &inquiry->timer, self->now_ms + delay_ms, self->inquiries.on_due,
+                inquiry->context);
+}
+
+struct inquiry *inquiry_open(struct self *self, enum inquiry_kind kind,
+                             const struct ledger_occurrence *subject, uint64_t delay_ms, size_t detail_size)
+{
+    struct inquiry *inquiry = inquiry_find(self, kind, subject);
+    if (!inquiry) {
+        inquiry = base_alloc(1, sizeof *inquiry);
+        *inquiry = (struct inquiry){.kind = kind,
+                                    .subject = *subject,
+                                    .context = self->inquiries.context,
+                                    .detail = detail_size ? base_alloc(1, detail_size) : NULL};
+        tree_add(&self->inquiries.all, &inquiry->node, inquiry);
+        self->inquiries.queues[kind].count++;
+    }
+    if (inquiry->state == INQUIRY_ASKING)
+        inquiry->state = INQUIRY_OUTDATED;
+    inquiry->woken_ms = self->now_ms;
+    inquiry_wake(self, inquiry, delay_ms);
+    return inquiry;
+}
+
+void inquiry_open_cause(struct self *self, const struct ledger_occurrence *run,
+                        const struct inquiry_cause *cause, const char *reason, uint64_t delay_ms)
+{
+    if (inquiry_find(self, INQUIRY_CAUSE, run))
+        return;
+    struct inquiry *inquiry = inquiry_open(self, INQUIRY_CAUSE, run, delay_ms, sizeof *cause);
+    memcpy(inquiry->detail, cause, sizeof *cause);
+    inquiry->list = base_copy_text(reason);
+}
+
+void inquiry_close(struct self *self, struct inquiry *inquiry)
+{
+    assert(inquiry->state == INQUIRY_ASKING);
+    timer_stop(&self->timers, &inquiry->timer);
+    self->inquiries.queues[inquiry->kind].count--;
+    free_inquiry(tree_remove(&self->inquiries.all, inquiry));
+}
+
+void inquiry_open_claims(struct self *self, const char *job)
+{
+    const struct ledger_occurrence subject = inquiry_about(job);
+    inquiry_open(self, INQUIRY_JOB_CLAIMS, &subject, inquiry_stagger_ms(self, CLAIMS_DELAY_MS), 0);
+}
+
+uint64_t inquiry_stagger_ms(const struct self *self, uint64_t delay_ms)
+{
+    return delay_ms + self->id.b[0] * delay_ms / 256;
+}

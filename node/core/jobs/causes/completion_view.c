@@ -1,0 +1,162 @@
+// completion_view.c - selects the stored completions that concern one downstream job, and finds the runs that
+// they trigger.
+#include "node/core/jobs/causes/job_completions.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/retried_task.h"
+#include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/ledger/run_outcome.h"
+
+#include <stdlib.h>
+
+bool completions_is_per_node(const struct completions_item *item)
+{
+    return item->is_summary || run_target_of(&item->occurrence.target) != RUN_ANY_NODE;
+}
+
+bool completions_is_hook(const struct trigger_sources *sources, const char *name)
+{
+    const struct job *job = jobs_find(sources->jobs, name);
+    return job && job->row && job->spec.is_hook;
+}
+
+bool completions_is_final(const struct trigger_sources *sources, const struct completions_item *item)
+{
+    const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
+    if (!item->attempt || item->result.status == LEDGER_OK || !job || (job->row && job->row->is_withdrawn))
+        return true;
+    return run_result_is_final(jobs_definition(sources->jobs, job),
+                               &(struct ledger_result){.occurrence = item->occurrence,
+                                                       .attempt = item->attempt,
+                                                       .waived_count = item->waived_count,
+                                                       .status = item->result.status,
+                                                       .ended_ms = item->result.ended_ms});
+}
+
+bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
+                             const struct completions_item *item)
+{
+    const struct job *job =
+        downstream->spec.is_per_node ? jobs_find(sources->jobs, item->occurrence.job) : NULL;
+    if (run_target_of(&item->occurrence.target) != RUN_ANY_NODE)
+        return downstream->spec.is_per_node;
+    return !job || !job->row || !job->spec.is_per_node ||
+           !jobs_runs_on(sources->jobs, job, &sources->self->id);
+}
+
+static bool is_named(const struct definition *definition, const char *downstream, const char *job,
+                     bool is_hook)
+{
+    bool is_named = false;
+    for (size_t i = 0; definition && i < definition->trigger_count; i++)
+        is_named |= definition->triggers[i].kind == DEFINITION_AFTER &&
+                    upstream_is_named(&definition->triggers[i], downstream, job, is_hook);
+    return is_named;
+}
+
+struct span { // indexes into the completions
+    size_t first, end;
+};
+
+static void init_span(struct completions_view *view, const struct trigger_sources *sources,
+                      const struct job *job, const struct definition *replaced, struct span span)
+{
+    const struct completions *store = &sources->completions;
+    const int64_t earliest_ms = cause_earliest_ms(sources->jobs, job);
+    *view = (struct completions_view){.results = base_alloc(span.end - span.first + 1, sizeof *view->results),
+                                      .items = base_alloc(span.end - span.first + 1, sizeof *view->items),
+                                      .jobs = sources->jobs,
+                                      .is_per_node = job->spec.is_per_node};
+    for (size_t i = span.first; i < span.end; i++) {
+        const struct completions_item *item = store->items[i];
+        bool of_hook = completions_is_hook(sources, item->occurrence.job);
+        if (!completions_is_final(sources, item) || !completions_is_followed(sources, job, item) ||
+            item->result.ended_ms < earliest_ms ||
+            !is_named(replaced ? replaced : jobs_definition(sources->jobs, job), job->name,
+                      item->occurrence.job, of_hook))
+            continue;
+        view->results[view->count] = item->result;
+        view->results[view->count].is_hook = of_hook;
+        view->items[view->count++] = item;
+    }
+}
+
+void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
+                           const struct job *job, const struct definition *replaced)
+{
+    init_span(view, sources, job, replaced, (struct span){0, sources->completions.count});
+}
+
+// Returns true if a run can depend on several results: those of a join, or a retry and the task that it
+// repeats.
+static bool combines_results(const struct trigger_sources *sources, const struct job *job)
+{
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].all)
+            return true;
+    return job->spec.is_per_node;
+}
+
+void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,
+                                 const struct job *job, uint64_t serial)
+{
+    const struct completions *store = &sources->completions;
+    size_t first = store->count;
+    while (first && store->items[first - 1]->serial > serial)
+        first--;
+    init_span(view, sources, job, NULL, (struct span){first, store->count});
+}
+
+void completions_view_init_cause(struct completions_view *view, const struct trigger_sources *sources,
+                                 const struct job *job, const struct hash *cause)
+{
+    const struct completions *store = &sources->completions;
+    size_t end = combines_results(sources, job) ? 0 : store->count;
+    while (end && !hash_equal(&store->items[end - 1]->result.occurrence.hash, cause))
+        end--;
+    // A success is the last word on its run, whereas a failure may be one of several attempts
+    const bool is_enough = end && store->items[end - 1]->result.status == LEDGER_OK;
+    init_span(view, sources, job, NULL,
+              is_enough ? (struct span){end - 1, end} : (struct span){0, store->count});
+}
+
+void completions_view_deinit(struct completions_view *view)
+{
+    free(view->results);
+    free(view->items);
+}
+
+struct upstream_trigger completions_trigger(const struct trigger_sources *sources, const struct job *job,
+                                            uint16_t trigger)
+{
+    const struct trigger_join *join = job->triggers[trigger].join;
+    return (struct upstream_trigger){job->name,
+                                     trigger_by_number(jobs_definition(sources->jobs, job), trigger), trigger,
+                                     join ? join->window : NULL, stamp_wall_ms(jobs_since(job, trigger))};
+}
+
+bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
+                      struct completions_found *ret)
+{
+    struct upstream_result chosen[LIMIT_UPSTREAM_COUNT_MAX];
+    ret->count = upstream_choose(of, view->results, view->count, newest, ret->chosen);
+    for (size_t i = 0; i < ret->count; i++)
+        chosen[i] = view->results[ret->chosen[i]];
+    if (!ret->count || !upstream_cause(of, chosen, ret->count, &ret->cause))
+        return false;
+    if (!of->trigger->all)
+        ret->cause = retried_task_origin(of, view, newest)->result.occurrence.hash;
+    return true;
+}
+
+int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)
+{
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < found->count; i++)
+        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
+    return last_ms;
+}

@@ -1,0 +1,79 @@
+// upstream_fan_in.h - job dependencies: decides which upstream results trigger a downstream job, and computes
+// the cause.
+//
+// A result here is the outcome of one upstream occurrence, or of a range of due times with the same outcome.
+// The same results always give the same cause, so a downstream occurrence has the same id on every node. The
+// owner selects results with upstream_choose(), and the runner verifies them with upstream_cause().
+//
+// - any: each matching result triggers one occurrence, whose cause is the id of the upstream occurrence.
+// - all (a join): fires once per key, when every upstream job has a matching result with that key. The key is
+//   the result's root (proto/record/ledger_records.h) or, if the trigger has a window, the window that
+//   contains the root's time. It depends on signed records only, not on which results a node has consumed.
+//
+// A job never depends on itself. A hook is a job that depends on all jobs (`*`) or on a whole namespace
+// (`night/*`). These patterns do not match other hooks, so failing alert jobs cannot trigger each other. To
+// depend on a hook, name it explicitly.
+#ifndef NODE_CORE_JOBS_CAUSES_UPSTREAM_FAN_IN_H
+#define NODE_CORE_JOBS_CAUSES_UPSTREAM_FAN_IN_H
+
+#include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
+
+struct trigger;
+
+struct upstream_result {
+    const char *job; // "namespace/name"; borrowed
+    struct occurrence_id occurrence;
+    int64_t due_ms; // due time before jitter (the first, if the result covers several), or 0 if there is none
+    struct ledger_root root;
+    enum ledger_status status;
+    int64_t ended_ms;
+    bool is_hook; // the upstream job itself depends on `*` or on a whole namespace, as far as this node knows
+};
+
+// Returns true if the job is a hook: one of its triggers depends on all jobs, or on a whole namespace.
+bool upstream_is_hook(const struct definition *definition);
+// Returns true if the pattern matches `job`. The caller must exclude the downstream job itself.
+bool upstream_matches(const char *pattern, const char *job, bool is_hook);
+// Returns true if this trigger makes `downstream` depend on `job`.
+bool upstream_is_named(const struct definition_trigger *trigger, const char *downstream, const char *job,
+                       bool is_hook);
+// Returns true if `status` is an outcome that the trigger waits for.
+bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status status);
+
+// Returns a hash of the settings of a join that decide its keys. An edit that changes them ends the join.
+struct hash upstream_join_settings(const struct definition *definition, size_t trigger);
+
+struct upstream_trigger { // identifies one trigger of a downstream job
+    const char *downstream;
+    const struct definition_trigger *trigger;
+    uint16_t index;               // position of the trigger in the definition
+    const struct trigger *window; // the trigger's compiled window (calendar/join_window.h), or NULL
+    // When the trigger was defined. A key that was complete by then needs new results of all upstream jobs.
+    int64_t since_ms;
+};
+
+struct upstream_key {        // what the results that trigger one run have in common
+    struct ledger_root root; // the root of that run: that of the results, or the start of their window
+    int64_t end_ms;          // the end of the window, or 0 if the results are matched by root
+};
+
+struct upstream_key upstream_key_of(const struct upstream_trigger *of, const struct upstream_result *result);
+bool upstream_has_key(const struct upstream_result *result, const struct upstream_key *key);
+// Returns the cause of the run that a join starts for this key.
+struct hash upstream_join_cause(const struct upstream_trigger *of, const struct upstream_key *key);
+
+// Selects the results that trigger the downstream job once results[newest] has arrived. Writes one index for
+// `any`, or one per upstream job (in trigger order) for `all`. Returns their number, or 0 if nothing fires.
+// A join gets the results that were the latest when it became complete, whichever result is `newest`.
+size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
+                       size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
+// Computes the hash that identifies the downstream run from the upstream results that upstream_choose()
+// selected. Returns false if these results do not satisfy the trigger.
+bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
+                    struct hash *ret_cause) WARN_UNUSED;
+
+// Returns true if `downstream` takes the files that `job` collects. Files never leave their namespace.
+bool upstream_gives_files(const struct definition *downstream, const char *job);
+
+#endif

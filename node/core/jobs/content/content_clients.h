@@ -1,0 +1,17 @@
+// content_clients.h - answers CONTROL_CONTENT, with which local programs upload and download files.
+#ifndef NODE_CORE_JOBS_CONTENT_CONTENT_CLIENTS_H
+#define NODE_CORE_JOBS_CONTENT_CONTENT_CLIENTS_H
+
+#include "node/core/jobs/content/content_state.h"
+
+struct control_request;
+
+void content_clients_on_request(struct contents *contents, uint64_t client,
+                                const struct control_request *request);
+void content_clients_on_closed(struct contents *contents, uint64_t client);
+void content_clients_settled(struct contents *contents); // call when writes have become durable
+// Appends the hash of the content that each connection has last named.
+void content_clients_list_content(const struct contents *contents, struct buffer *out);
+void content_clients_deinit(struct contents *contents);
+
+#endif

@@ -1,0 +1,113 @@
+#include "node/core/jobs/content/content_state.h"
+
+#include "crdt/fair_share.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/query_id.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/content/content_clients.h"
+#include "node/core/jobs/content/swarm.h"
+#include "node/core/jobs/job/jobs.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/transient_job.h"
+#include <string.h>
+
+struct content_query {
+    uint64_t id;
+    content_query_callback *on_done;
+    void *context;
+};
+
+void content_state_query(struct contents *contents, struct effect_query query,
+                         content_query_callback *on_done, void *context)
+{
+    query.query = query_id_new(contents->self, QUERY_CONTENT);
+    *APPEND(contents->queries, contents->query_count, contents->query_capacity) =
+        (struct content_query){query.query, on_done, context};
+    outbox_query(&contents->self->outbox, &query);
+}
+
+void content_state_on_row(struct contents *contents, uint64_t query, const struct bytes *row)
+{
+    size_t at;
+    if (!sorted_find(SORTED(contents->queries, contents->query_count, sorted_by_uint64), &query, &at))
+        return;
+    const struct content_query done = contents->queries[at];
+    SORTED_REMOVE(contents->queries, contents->query_count, at);
+    done.on_done(contents, done.context, row);
+}
+
+enum effect_content_state content_state_of(const struct bytes *row)
+{
+    return row && row->data[0] != EFFECT_CONTENT_DEFERRED ? (enum effect_content_state)row->data[0]
+                                                          : EFFECT_CONTENT_ABSENT;
+}
+
+bool content_state_is_deferred(const struct contents *contents, const struct bytes *row)
+{
+    return row && row->data[0] == EFFECT_CONTENT_DEFERRED && contents->self->storage == EVENT_STORAGE_OK;
+}
+
+// Returns whose share the files use: that of a restricted key, of the worker that has collected them, or of
+// the two together. Other collected files count for their job or batch. An upload is taken for collected
+// files while the job runs here.
+static struct node_id account_of(const struct contents *contents, const struct content_request *request)
+{
+    const struct job *job = jobs_find(contents->jobs, request->job);
+    const bool is_attached = !node_id_is_zero(&request->owner);
+    struct {
+        struct node_id key, worker;
+        char job[NAME_JOB_SIZE];
+    } name = {0};
+    if (!job || !job->row)
+        return name.key;
+    if (share_owner_of_key(&contents->self->authority, &job->spec.signer).class != SHARE_UNRESTRICTED)
+        name.key = job->spec.signer;
+    const bool collects = job->run_count && jobs_definition(contents->jobs, job)->files.collect_count;
+    if (is_attached || (node_id_is_zero(&request->hint) && !collects))
+        return name.key;
+    if (!node_id_is_zero(&request->hint) && fleet_is_worker(contents->jobs->fleet, &request->hint))
+        name.worker = request->hint;
+    else if (!node_id_is_zero(&name.key))
+        return name.key;
+    else
+        transient_strip(job->name, name.job);
+    const struct hash hash =
+        hash_tagged("katydid-account", bytes_of(&name, 2 * (size_t)NODE_ID_SIZE + strlen(name.job)));
+    memcpy(&name.key, &hash, sizeof name.key);
+    return name.key;
+}
+
+void content_state_write(struct contents *contents, enum effect_write_kind kind,
+                         const struct content_request *request)
+{
+    CLEANUP(buffer_deinit) struct buffer in_use = {0};
+    // A peer caches the files of a deleted job, for `katydid revert`.
+    const bool may_return =
+        !transient_is_job(request->job) && !fleet_is_worker(contents->jobs->fleet, &contents->self->id);
+    const bool is_gone =
+        kind == EFFECT_WRITE_CONTENT_PIN && !may_return && !jobs_find_present(contents->jobs, request->job);
+    if (contents->self->storage != EVENT_STORAGE_OK)
+        return;
+    swarm_list_content(contents, &in_use);
+    content_clients_list_content(contents, &in_use);
+    outbox_write(&contents->self->outbox,
+                 &(struct effect_write){.kind = kind,
+                                        .class = EFFECT_WRITE_MUST,
+                                        .job = request->job,
+                                        .content = request->ref.hash,
+                                        .size_bytes = request->ref.size_bytes,
+                                        .signer = request->owner,
+                                        .account = account_of(contents, request),
+                                        .after_ms = is_gone ? 0 : contents->self->wall_ms,
+                                        .value = buffer_view(&in_use)});
+}
+
+void content_state_reserve(struct contents *contents, const struct content_request *request,
+                           content_query_callback *on_done, void *context)
+{
+    content_state_write(contents, EFFECT_WRITE_CONTENT, request);
+    content_state_query(
+        contents,
+        (struct effect_query){.kind = EFFECT_QUERY_CONTENT, .job = request->job, .cause = request->ref.hash},
+        on_done, context);
+}

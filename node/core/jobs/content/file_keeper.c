@@ -1,0 +1,433 @@
+#include "node/core/jobs/content/file_keeper.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/directory_node.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/content/data_problems.h"
+#include "node/core/jobs/content/swarm.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/ledger/rollout_batches.h"
+#include "proto/base/backoff.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/transient_job.h"
+
+enum {
+    FETCH_COUNT = BOUND(8, 2), // at a time, and for one job
+    SLOW_MS = 5000,            // an older fetch makes way for other jobs, up to three times that count
+    QUERY_COUNT = BOUND(16, 1),
+    NEW_WORK_MS = 10 * 60 * 1000,
+};
+
+static const struct backoff RETRY = {5000, 300000};
+
+enum need { NEED_NONE, NEED_CACHE, NEED_HANDOVER, NEED_PIN };
+
+struct lane { // the attachment or the collected files of a job; times are monotonic
+    size_t fetch_count;
+    int64_t cursor;               // the last row of the store that this pass has tried; 1 for the attachment
+    enum content_outcome outcome; // the worst of this pass
+    enum content_outcome problem; // the last failure, until a pass succeeds
+    uint64_t failing_ms;          // since when fetches fail without an excuse, or 0
+    bool has_failed;              // one has done so in this pass
+    uint64_t retry_ms, delay_ms;  // when the next pass begins, or 0
+};
+
+struct kept_job {
+    char name[NAME_JOB_SIZE]; // must be the first member
+    uint64_t review_ms;       // monotonic, or UINT64_MAX
+    bool is_reading, lacks_slot;
+    bool knows_pin, is_pinned, is_handed_over;
+    struct content_ref attached;
+    struct hash view; // of the membership when a fetch last failed
+    struct lane attachment, collected;
+};
+
+struct keeper {
+    struct kept_job **jobs; // owned; sorted by name
+    size_t count, capacity;
+    size_t query_count;
+    struct keeper_fetch {
+        uint64_t id, since_ms;
+        struct kept_job *kept;
+        struct lane *lane;
+        struct node_id executor; // of the run that has collected the files, or zero
+        bool is_handover;
+    } fetches[3 * FETCH_COUNT];
+    size_t fetch_count;
+    struct timeout timer;
+};
+
+static timer_callback advance;
+
+static void wake(struct contents *contents, uint64_t at_ms)
+{
+    timer_start(&contents->self->timers, &contents->keeper->timer, at_ms, advance, contents);
+}
+
+static bool find(const struct keeper *keeper, const char *name, size_t *ret_at)
+{
+    return sorted_find(SORTED(keeper->jobs, keeper->count, sorted_pointers_by_text), name, ret_at);
+}
+
+// --- what is needed ---
+
+static bool has_ended(const struct jobs *jobs, const struct job *job, const struct run_request *request,
+                      const struct effect_files *files)
+{
+    const bool has_expired = jobs->self->wall_ms > request->not_after_ms;
+    for (size_t i = 0; !has_expired && i < job->attempts.count; i++)
+        if (rollout_awaits_nodes(&job->attempts.items[i]))
+            return false;
+    if (!job->spec.is_per_node)
+        return files->run_count;
+    size_t count = request->target_count;
+    for (const struct directory_node *node = NULL;
+         !request->target_count && count <= files->task_count && (node = jobs_next_node(jobs, job, node));)
+        count++;
+    return files->task_count >= count || has_expired;
+}
+
+static enum need need_of_transient(struct jobs *jobs, const struct job *job, const struct effect_files *files)
+{
+    const struct self *self = jobs->self;
+    const struct table_run_request *row = jobs_find_uncancelled(jobs, job);
+    const bool is_new = self->wall_ms < stamp_wall_ms(job->spec.signed_since) + NEW_WORK_MS;
+    const bool is_open = row ? !has_ended(jobs, job, &row->body, files) : job->has_open_fanout;
+    if (is_open && owner_is_replica(jobs, job))
+        return NEED_PIN;
+    if (jobs_definition(jobs, job)->is_upgrade) // its command downloads only this node's binary
+        return NEED_NONE;
+    const bool is_target = row && (!row->body.target_count ||
+                                   node_id_is_among(&self->id, row->body.targets, row->body.target_count));
+    const bool expects_work =
+        job->backlog || job->pending.count || (is_new && is_open && job->spec.fanout_kind);
+    return is_target && expects_work && jobs_runs_on(jobs, job, &self->id) ? NEED_CACHE : NEED_NONE;
+}
+
+static enum need need_of(struct jobs *jobs, const struct job *job, const struct kept_job *kept,
+                         const struct effect_files *files)
+{
+    // A key may be renewed, so a denied job keeps what it has.
+    if (!job || !kept->attached.size_bytes || (job->spec.is_denied && !files->is_complete))
+        return NEED_NONE;
+    if (transient_is_job(job->name))
+        return need_of_transient(jobs, job, files);
+    if (jobs_runs_on(jobs, job, &jobs->self->id) || owner_is_replica(jobs, job))
+        return NEED_PIN;
+    return files->is_complete && !kept->is_handed_over && !fleet_is_worker(jobs->fleet, &jobs->self->id)
+               ? NEED_HANDOVER
+               : NEED_NONE;
+}
+
+// --- fetching ---
+
+// Returns the monotonic time from which another fetch may begin, or UINT64_MAX.
+static uint64_t next_slot_ms(const struct keeper *keeper)
+{
+    if (keeper->fetch_count == COUNT_OF(keeper->fetches))
+        return UINT64_MAX;
+    return keeper->fetch_count < FETCH_COUNT
+               ? 0
+               : keeper->fetches[keeper->fetch_count - FETCH_COUNT].since_ms + SLOW_MS;
+}
+
+// Returns true if no operator could help a failed fetch of collected files: their node may be asleep, or is
+// no longer in the fleet.
+static bool is_excused(const struct contents *contents, const struct node_id *executor,
+                       enum content_outcome outcome)
+{
+    const struct fleet *fleet = contents->jobs->fleet;
+    const struct directory_node *node = directory_find(&contents->self->directory, executor);
+    if (node_id_is_zero(executor))
+        return false;
+    if (!node || node->is_revoked || fleet_state_of(fleet, executor) == FLEET_LEFT)
+        return true;
+    return fleet_may_sleep(fleet, executor) &&
+           (outcome == CONTENT_UNREACHABLE || fleet_is_offline(fleet, executor));
+}
+
+static void on_fetched(void *context, const struct content_result *result)
+{
+    struct contents *contents = context;
+    struct keeper *keeper = contents->keeper;
+    const struct keeper_fetch *fetch = FIND_BY(keeper->fetches, keeper->fetch_count, id, &result->id);
+    struct lane *lane = fetch->lane;
+    lane->fetch_count--;
+    lane->outcome = MAX_OF(lane->outcome, result->outcome);
+    if (fetch->is_handover) { // the replica reports its own failure
+        fetch->kept->is_handed_over = result->outcome == CONTENT_FOUND;
+    } else if (result->outcome != CONTENT_FOUND) {
+        lane->has_failed |= !is_excused(contents, &fetch->executor, result->outcome);
+        if (lane->has_failed && !lane->failing_ms)
+            lane->failing_ms = contents->self->now_ms;
+        lane->problem = lane->outcome;
+        fetch->kept->view = contents->jobs->owners.fingerprint;
+    }
+    fetch->kept->review_ms = 0;
+    SORTED_REMOVE(keeper->fetches, keeper->fetch_count, (size_t)(fetch - keeper->fetches));
+    wake(contents, 0);
+}
+
+// Returns false if the fetch has to wait.
+static bool start(struct contents *contents, struct keeper_fetch fetch, const struct effect_file *file)
+{
+    struct keeper *keeper = contents->keeper;
+    const struct content_request request = {
+        .job = fetch.kept->name, .ref = file->ref, .hint = file->executor};
+    if (fetch.lane->fetch_count == FETCH_COUNT)
+        return false;
+    fetch.executor = file->executor;
+    fetch.since_ms = contents->self->now_ms;
+    fetch.kept->lacks_slot = fetch.since_ms < next_slot_ms(keeper);
+    if (fetch.kept->lacks_slot)
+        return false;
+    fetch.id = (fetch.is_handover ? swarm_replicate : swarm_fetch)(contents, &request, on_fetched, contents);
+    fetch.lane->fetch_count++;
+    fetch.lane->cursor = file->row;
+    keeper->fetches[keeper->fetch_count++] = fetch;
+    return true;
+}
+
+static void reset(struct contents *contents, struct lane *lane)
+{
+    struct keeper *keeper = contents->keeper;
+    for (size_t i = keeper->fetch_count; i-- > 0;)
+        if (keeper->fetches[i].lane == lane) {
+            swarm_cancel(contents, keeper->fetches[i].id);
+            SORTED_REMOVE(keeper->fetches, keeper->fetch_count, i);
+        }
+    *lane = (struct lane){0};
+}
+
+// Call when a pass has tried everything. After a failure the cursor stays until the retry, so that new files
+// do not wait for it.
+static void end_pass(struct contents *contents, struct kept_job *kept, struct lane *lane)
+{
+    if (lane->fetch_count || lane->retry_ms)
+        return;
+    if (lane->outcome == CONTENT_FOUND) {
+        kept->review_ms = lane->cursor ? 0 : kept->review_ms; // rows behind the cursor may have changed
+        reset(contents, lane);
+        return;
+    }
+    if (!lane->has_failed)
+        lane->failing_ms = 0;
+    lane->delay_ms = backoff_next_ms(&RETRY, lane->delay_ms);
+    lane->retry_ms = contents->self->now_ms + lane->delay_ms + random_below(&contents->self->random, 1000);
+}
+
+static void keep_attachment(struct contents *contents, struct kept_job *kept,
+                            const struct effect_files *files)
+{
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
+    const enum need need = need_of(contents->jobs, job, kept, files);
+    const bool is_pinned = need >= NEED_HANDOVER;
+    struct lane *lane = &kept->attachment;
+    if (!kept->knows_pin || kept->is_pinned != is_pinned) {
+        struct content_request pin = {.job = kept->name};
+        if (is_pinned) {
+            pin.ref = kept->attached;
+            pin.owner = job->spec.signer;
+        }
+        content_state_write(contents, EFFECT_WRITE_CONTENT_PIN, &pin);
+        kept->knows_pin = contents->self->storage == EVENT_STORAGE_OK;
+        kept->is_pinned = is_pinned;
+    }
+    kept->is_handed_over &= need != NEED_PIN;
+    if (need == NEED_NONE || (files->is_complete && need != NEED_HANDOVER))
+        reset(contents, lane);
+    else if (!lane->cursor)
+        start(contents,
+              (struct keeper_fetch){.kept = kept, .lane = lane, .is_handover = need == NEED_HANDOVER},
+              &(struct effect_file){.row = 1, .ref = kept->attached});
+    else if (need != NEED_CACHE ||
+             lane->outcome != CONTENT_FOUND) // or cached files would displace each other for ever
+        end_pass(contents, kept, lane);
+}
+
+static void keep_collected(struct contents *contents, struct kept_job *kept, const struct effect_files *files)
+{
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
+    const struct keeper_fetch fetch = {.kept = kept, .lane = &kept->collected};
+    if (!job || fleet_is_worker(contents->jobs->fleet, &contents->self->id) ||
+        !owner_is_replica(contents->jobs, job)) {
+        reset(contents, fetch.lane);
+        return;
+    }
+    for (size_t i = 0; i < files->count && start(contents, fetch, &files->items[i]);)
+        i++;
+    if (!files->count)
+        end_pass(contents, kept, fetch.lane);
+}
+
+// --- reviews ---
+
+// Returns true if the job's attachment is not the one that was last seen.
+static bool update_attached(struct contents *contents, struct kept_job *kept)
+{
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
+    const struct content_ref attached =
+        job ? jobs_definition(contents->jobs, job)->files.attached : (struct content_ref){0};
+    if (content_ref_equal(&attached, &kept->attached))
+        return false;
+    reset(contents, &kept->attachment);
+    kept->attached = attached;
+    kept->knows_pin = kept->is_handed_over = false;
+    return true;
+}
+
+static void on_read(struct contents *contents, void *context, const struct bytes *row)
+{
+    const struct self *self = contents->self;
+    struct kept_job *kept = context;
+    struct effect_files files;
+    kept->is_reading = false;
+    contents->keeper->query_count--;
+    wake(contents, 0);
+    if (row && !update_attached(contents, kept)) {
+        memcpy(&files, row->data, sizeof files);
+        keep_attachment(contents, kept, &files);
+        keep_collected(contents, kept, &files);
+        const int64_t left_ms =
+            files.dropped_ms ? DATA_PROBLEM_LOSS_MS - llabs(self->wall_ms - files.dropped_ms) : 0;
+        data_problems_set(contents, DATA_PROBLEM_DROPPED, files.dropped_job,
+                          left_ms > 0 ? self->now_ms + (uint64_t)left_ms : 0);
+    }
+    size_t at;
+    if (!row || !kept->knows_pin) {
+        kept->review_ms = MIN_OF(kept->review_ms, self->now_ms + RETRY.first_ms);
+    } else if (!jobs_find_present(contents->jobs, kept->name) && find(contents->keeper, kept->name, &at)) {
+        SORTED_REMOVE(contents->keeper->jobs, contents->keeper->count, at);
+        free(kept);
+    }
+}
+
+static void start_review(struct contents *contents, struct kept_job *kept)
+{
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
+    update_attached(contents, kept);
+    const struct table_run_request *request = kept->attached.size_bytes && transient_is_job(kept->name)
+                                                  ? jobs_find_uncancelled(contents->jobs, job)
+                                                  : NULL;
+    kept->review_ms = UINT64_MAX;
+    kept->lacks_slot = false;
+    kept->is_reading = true;
+    contents->keeper->query_count++;
+    content_state_query(
+        contents,
+        (struct effect_query){.kind = EFFECT_QUERY_FILES,
+                              .job = kept->name,
+                              .cause = request ? request->record->id.hash : (struct hash){{0}},
+                              .ids = bytes_of(&kept->attached.hash, HASH_SIZE),
+                              .since_ms = kept->collected.cursor},
+        on_read, kept);
+}
+
+// Begins the next pass if it is due. A change of the membership may have brought the files back. Returns when
+// to call again.
+static uint64_t retry_if_due(const struct contents *contents, struct kept_job *kept, struct lane *lane)
+{
+    const uint64_t now_ms = contents->self->now_ms;
+    if (!lane->retry_ms)
+        return UINT64_MAX;
+    if (lane->problem && !hash_equal(&kept->view, &contents->jobs->owners.fingerprint))
+        lane->retry_ms = MIN_OF(lane->retry_ms, now_ms + RETRY.first_ms);
+    if (now_ms < lane->retry_ms)
+        return lane->retry_ms;
+    lane->cursor = 0;
+    lane->retry_ms = kept->review_ms = 0;
+    lane->outcome = CONTENT_FOUND;
+    lane->has_failed = false;
+    return 0;
+}
+
+// Collected files that stay unavailable are lost, and nothing that an operator does would end the report.
+static void report(struct contents *contents)
+{
+    const char *jobs[] = {[DATA_PROBLEM_NO_SPACE] = "", [DATA_PROBLEM_UNAVAILABLE] = ""};
+    for (size_t i = 0; i < 2 * contents->keeper->count; i++) {
+        const struct kept_job *kept = contents->keeper->jobs[i / 2];
+        const struct lane *lane = i % 2 ? &kept->collected : &kept->attachment;
+        const uint64_t age_ms = contents->self->now_ms - lane->failing_ms;
+        const bool is_lost = i % 2 && lane->problem == CONTENT_MISSING && age_ms > DATA_PROBLEM_LOSS_MS;
+        if (lane->problem == CONTENT_NO_SPACE)
+            jobs[DATA_PROBLEM_NO_SPACE] = kept->name;
+        else if (lane->failing_ms && age_ms >= KEEPER_PATIENCE_MS && !is_lost)
+            jobs[DATA_PROBLEM_UNAVAILABLE] = kept->name;
+    }
+    for (enum data_problem kind = 0; kind < COUNT_OF(jobs); kind++)
+        data_problems_set(contents, kind, jobs[kind], jobs[kind][0] ? UINT64_MAX : 0);
+}
+
+// Starts the reviews that are due. The first job changes each time, so that jobs take turns at the free
+// slots.
+static void advance(void *context, struct timeout *timer)
+{
+    struct contents *contents = context;
+    struct keeper *keeper = contents->keeper;
+    const uint64_t now_ms = contents->self->now_ms;
+    uint64_t next_ms = UINT64_MAX;
+    (void)timer;
+    if (!contents->self->is_ready) {
+        wake(contents, now_ms + 1000);
+        return;
+    }
+    const size_t first = keeper->count ? random_below(&contents->self->random, keeper->count) : 0;
+    for (size_t i = 0; i < keeper->count && keeper->query_count < QUERY_COUNT; i++) {
+        struct kept_job *kept = keeper->jobs[(first + i) % keeper->count];
+        if (kept->is_reading)
+            continue;
+        const uint64_t times_ms[] = {retry_if_due(contents, kept, &kept->attachment),
+                                     retry_if_due(contents, kept, &kept->collected),
+                                     kept->lacks_slot ? next_slot_ms(keeper) : UINT64_MAX};
+        uint64_t due_ms = kept->review_ms;
+        for (size_t k = 0; k < COUNT_OF(times_ms); k++)
+            due_ms = MIN_OF(due_ms, times_ms[k]);
+        if (due_ms <= now_ms)
+            start_review(contents, kept);
+        else
+            next_ms = MIN_OF(next_ms, due_ms);
+    }
+    report(contents);
+    wake(contents, next_ms);
+}
+
+void keeper_review(struct contents *contents, const char *job)
+{
+    struct keeper *keeper = contents->keeper;
+    size_t at;
+    if (!keeper || !find(keeper, job, &at))
+        return;
+    keeper->jobs[at]->review_ms = 0;
+    wake(contents, 0);
+}
+
+void keeper_add(struct contents *contents, struct bytes job)
+{
+    struct kept_job kept = {0};
+    size_t at;
+    snprintf(kept.name, sizeof kept.name, "%.*s", (int)job.size, (const char *)job.data);
+    if (!contents->keeper)
+        contents->keeper = base_alloc(1, sizeof *contents->keeper);
+    struct keeper *keeper = contents->keeper;
+    if (!find(keeper, kept.name, &at))
+        *SORTED_INSERT(keeper->jobs, keeper->count, keeper->capacity, at) =
+            memcpy(base_alloc(1, sizeof kept), &kept, sizeof kept);
+    keeper_review(contents, kept.name);
+}
+
+void keeper_deinit(struct contents *contents)
+{
+    struct keeper *keeper = contents->keeper;
+    if (!keeper)
+        return;
+    timer_stop(&contents->self->timers, &keeper->timer);
+    for (size_t i = 0; i < keeper->count; i++)
+        free(keeper->jobs[i]);
+    free(keeper->jobs);
+    free(keeper);
+}

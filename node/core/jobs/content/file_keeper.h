@@ -1,0 +1,24 @@
+// file_keeper.h - decides which files this node needs, pins them in the store, and fetches them ahead of any
+// run.
+//
+// - A job's attachment is needed by its replicas and by the nodes that may run it. Another peer that has it
+//   keeps it until the replicas do.
+// - That of a transient job is needed by the replicas until the work has ended. Other nodes do not learn of
+//   the end, so they fetch it only for work that they have or that is new, and only into the cache.
+// - Collected files are needed wherever their result is stored, and are fetched by the peers among the
+//   replicas.
+//
+// This works by level. Each review asks the store what is missing, so nothing here has to survive a restart.
+#ifndef NODE_CORE_JOBS_CONTENT_FILE_KEEPER_H
+#define NODE_CORE_JOBS_CONTENT_FILE_KEEPER_H
+
+#include "node/core/jobs/content/content_state.h"
+
+enum { KEEPER_PATIENCE_MS = 60 * 1000 }; // files that no node offers are reported after this long
+
+// Call for a job that has files. Also reviews it.
+void keeper_add(struct contents *contents, struct bytes job);
+void keeper_review(struct contents *contents, const char *job); // call when any job may have changed
+void keeper_deinit(struct contents *contents);
+
+#endif

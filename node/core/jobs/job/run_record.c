@@ -1,0 +1,100 @@
+#include "node/core/jobs/job/run_record.h"
+
+#include "node/core/event.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
+#include "proto/base/time_units.h"
+
+#include <string.h>
+
+enum {
+    FIX_MS = 1000, // time for the tasks of online nodes to show
+    DRAFT_COUNT_MAX = BOUND(4096, 16),
+};
+
+void run_record_on_expiry(struct self *self, const struct job *job, const struct ledger_occurrence *run,
+                          uint64_t delay_ms)
+{
+    bool has_record = false;
+    for (size_t i = 0; i < outcomes_of(job)->node_count; i++)
+        has_record |= outcomes_of(job)->nodes[i].owed[1].at_ms != 0;
+    if (has_record)
+        inquiry_open(self, INQUIRY_EXPIRED_RUN, run, delay_ms, 0);
+}
+
+// Returns true if the row shows a run that may need a record. An old due time has its record, or gets rows
+// from the absent nodes when they return.
+static bool begins_run(const struct self *self, const struct event_row *row)
+{
+    const struct ledger_occurrence *task = row_occurrence(row);
+    const bool is_own_task = node_id_equal(&task->target, &row->signer);
+    if (row->kind == EVENT_ROW_CLAIM)
+        return is_own_task && row->is.claim.count == 1 &&
+               (!task->due_ms || task->due_ms > self->wall_ms - MINUTE_MS);
+    if (row->kind != EVENT_ROW_SKIP || task->due_ms || attempts_is_provisional(row->is.skip.reason))
+        return false;
+    return is_own_task || (node_id_equal(&row->signer, &self->id) &&
+                           reason_code(row->is.skip.reason) == REASON_EXPIRED_WHILE_OFFLINE);
+}
+
+static struct inquiry *open_draft(struct self *self, const struct ledger_occurrence *run,
+                                  const struct event_row *row)
+{
+    const uint64_t delay_ms = FIX_MS + (uint64_t)MAX_OF(run->due_ms - self->wall_ms, 0);
+    struct inquiry *inquiry =
+        inquiry_open(self, INQUIRY_RUN_RECORD, run, delay_ms, sizeof(struct run_record_draft));
+    struct run_record_draft *draft = inquiry->detail;
+    const bool is_skip = row->kind == EVENT_ROW_SKIP;
+    const int64_t at_ms =
+        is_skip && row->is.skip.triggered_ms ? row->is.skip.triggered_ms : row_written_ms(row);
+    draft->run = (struct history_item){.incarnation = run->incarnation,
+                                       .key = attempts_key_of(run, run->due_ms),
+                                       .root = is_skip ? row->is.skip.root : row->is.claim.root,
+                                       .at_ms = MIN_OF(at_ms, self->wall_ms)};
+    draft->is_unstarted = run_target_of(&row_occurrence(row)->target) == RUN_ANY_NODE;
+    memcpy(draft->run.job, run->job, sizeof run->job);
+    return inquiry;
+}
+
+static void add_present(struct inquiry *inquiry, const struct node_id *node)
+{
+    struct run_record_draft *draft = inquiry->detail;
+    size_t at;
+    if (draft->present_count < LIMIT_MEMBER_COUNT_MAX &&
+        !sorted_find(SORTED(draft->present, draft->present_count, sorted_by_node), node, &at))
+        *SORTED_INSERT(draft->present, draft->present_count, draft->present_capacity, at) = *node;
+    inquiry->list = draft->present;
+}
+
+void run_record_add_row(struct inquiry *inquiry, const struct event_row *row)
+{
+    const struct ledger_occurrence *task = row_occurrence(row);
+    struct ledger_occurrence run = inquiry->subject;
+    run.target = task ? task->target : run.target;
+    if (!task || !attempts_series_overlap(task, row_last_due_ms(row), &run, run.due_ms))
+        return;
+    add_present(inquiry, &task->target);
+    for (size_t i = 0; row_is_run_record(row) && i < row->is.result.absent_count; i++)
+        add_present(inquiry, &row->is.result.absent[i]);
+}
+
+void run_record_on_row(struct jobs *jobs, const struct event_row *row)
+{
+    struct self *self = jobs->self;
+    const struct ledger_occurrence *task = row_occurrence(row);
+    const struct job *job = task ? jobs_find_incarnation(jobs, task->job, task->incarnation) : NULL;
+    if (!job || !job->spec.is_per_node || fleet_is_worker(jobs->fleet, &self->id))
+        return;
+    outcomes_add_task_row(jobs, row);
+    struct ledger_occurrence run = *task;
+    run.target = (struct node_id){{0}};
+    struct inquiry *inquiry = inquiry_find(self, INQUIRY_RUN_RECORD, &run);
+    if (!inquiry && begins_run(self, row) &&
+        self->inquiries.queues[INQUIRY_RUN_RECORD].count < DRAFT_COUNT_MAX)
+        inquiry = open_draft(self, &run, row);
+    if (inquiry)
+        run_record_add_row(inquiry, row);
+}

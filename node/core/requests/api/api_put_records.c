@@ -1,0 +1,449 @@
+#include "node/core/requests/api/api.h"
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "gossip/random.h"
+#include "node/core/event.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/clock_trust.h"
+#include "node/core/fleet/state/ingest_outcome.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/causes/webhooks.h"
+#include "node/core/jobs/deliveries/inbox_arrivals.h"
+#include "node/core/jobs/deliveries/inbox_sync.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/query/query_window.h"
+#include "node/core/requests/reconcile/reconciler.h"
+#include "node/ledger/definition_validator.h"
+#include "proto/record/change_records.h"
+#include "proto/record/signed_envelope.h"
+#include "proto/record/transient_job.h"
+
+struct intent { // what a run request or a resume asks of a job
+    char job[NAME_JOB_SIZE];
+    bool is_run, is_resume;
+    const char *feature; // without which a node of the job would misread it, or NULL
+};
+
+static struct intent read_intent(const struct envelope *envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct intent intent = {0};
+    struct run_request request;
+    struct pause pause;
+    if (envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request)) {
+        name_join_job(request.namespace_name, request.name, intent.job);
+        intent.is_run = request.action == RUN_REQUEST_RUN;
+        intent.feature = request.tasks.kind        ? FEATURES_TASK_CHANGES
+                         : request.payload_bytes   ? FEATURES_DELIVERIES
+                         : request.done_nodes.size ? FEATURES_LARGE_ROLLOUTS
+                                                   : NULL;
+    } else if (envelope->kind == ENVELOPE_PAUSE && !pause_decode(envelope->body, &arena, &pause)) {
+        name_join_job(pause.namespace_name, pause.name, intent.job);
+        intent.is_resume = pause.lift_count;
+        intent.feature = pause.tasks.kind ? FEATURES_TASK_CHANGES : NULL;
+    }
+    return intent;
+}
+
+// Returns true if the record revokes or replaces a key, or expels a node. The effect of neither depends on
+// its date.
+static bool is_revocation(struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct authority_entry entry;
+    struct node_record node;
+    if (envelope_parse(record, &envelope))
+        return false;
+    if (envelope.kind == ENVELOPE_NODE)
+        return !node_record_decode(envelope.body, &arena, &node) && node.is_expelled;
+    return envelope.kind == ENVELOPE_AUTHORITY && !authority_entry_decode(envelope.body, &arena, &entry) &&
+           (entry.change == AUTHORITY_REVOKE || entry.change == AUTHORITY_CHECKPOINT);
+}
+
+// Judges the request as a whole, because a new grant or the replacement of a node also contains a revocation.
+static bool only_revokes(const struct control_request *request)
+{
+    for (size_t i = 0; i < request->record_count; i++)
+        if (!is_revocation(request->records[i]))
+            return false;
+    return true;
+}
+
+// Returns true if the record's author must have seen more than a worker's view. A new job or secret could
+// lose to one of the same name, and an expulsion could overlook nodes. Root keys are exempt, because a thief
+// can make every node a worker.
+static bool needs_whole_table(const struct api *api, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (envelope_parse(record, &envelope) || envelope.kind == ENVELOPE_EVENT ||
+        envelope.kind == ENVELOPE_AUTHORITY)
+        return false;
+    if (table_record_read(&envelope, &arena, &fields) || fields.is_secret)
+        return true;
+    const struct table_job *row = table_find_job(&api->self->table, fields.namespace_name, fields.name);
+    return fields.kind == TABLE_RECORD_DEFINITION && !transient_is_job(fields.name) &&
+           (!row || !row->active || row->is_withdrawn);
+}
+
+// Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
+// that would start runs are refused, because those runs could not be recorded.
+static const char *refuse_record(const struct api *api, struct bytes record, bool is_urgent)
+{
+    if (answer_is_leaving(api->answers))
+        return "this node is leaving the fleet and accepts no changes; use another node";
+    if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
+        return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
+    if (!is_urgent && !clock_is_trusted(api->self))
+        return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
+               "or run `katydid clock trust`";
+    struct envelope envelope;
+    if (!is_urgent && api->self->storage == EVENT_STORAGE_FAILED)
+        return "this node's disk has failed; use another node and replace the disk";
+    if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
+        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_SECRET ||
+         envelope.kind == ENVELOPE_EVENT || read_intent(&envelope).is_run))
+        return "this node's disk is full: it accepts pauses and deletions, but no new definitions, events or "
+               "manual runs; free some space (`katydid status` says how much)";
+    return NULL;
+}
+
+// Returns why the record is an invalid definition, or an empty reason.
+static struct reason validate(struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct definition definition;
+    if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_DEFINITION ||
+        definition_decode(envelope.body, &arena, &definition))
+        return (struct reason){0};
+    return validator_check(&definition);
+}
+
+// Returns why a record about a job would have no effect, or NULL. The result may point to `text`.
+static const char *refuse_ineffective(const struct api *api, struct bytes record,
+                                      char text[LIMIT_TEXT_SIZE_MAX])
+{
+    struct envelope envelope;
+    if (envelope_parse(record, &envelope))
+        return NULL;
+    const struct intent intent = read_intent(&envelope);
+    const struct job *job = jobs_find(api->jobs, intent.job);
+    if (!job || !job->row)
+        return NULL;
+    const bool repeats = intent.is_run || (intent.is_resume && job->spec.fanout_kind == SPREAD_ROLLING);
+    if (repeats && !jobs_may_repeat(api->jobs, job, &envelope.signer))
+        return "repeating one-off work needs the permissions `define` and `trigger` for its user and nodes";
+    for (const struct directory_node *node = NULL;
+         intent.feature && (node = directory_next(&api->self->directory, node));) {
+        const struct features *features = fleet_features(api->fleet, &node->id);
+        if (!features || features_has(features, intent.feature) || node->is_revoked ||
+            fleet_state_of(api->fleet, &node->id) == FLEET_LEFT)
+            continue;
+        if (jobs_may_own(api->jobs, job, &node->id) || jobs_runs_on(api->jobs, job, &node->id)) {
+            snprintf(text, LIMIT_TEXT_SIZE_MAX,
+                     "node %s has an older version and would ignore this; upgrade it%s", node->name,
+                     job->spec.fanout_kind == SPREAD_TASKS ? ", or cancel the whole submission" : "");
+            return text;
+        }
+    }
+    return NULL;
+}
+
+static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool is_urgent)
+{
+    struct control_put *put = &answer->puts[answer->put_count++];
+    const struct reason_text fault = reason_text(validate(record).packed);
+    struct ingest_result result = {.text =
+                                       fault.text[0] ? fault.text : refuse_record(api, record, is_urgent)};
+    char text[LIMIT_TEXT_SIZE_MAX];
+    if (!result.text)
+        result.text = refuse_ineffective(api, record, text);
+    int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
+    if (outcome == 0) {
+        fleet_spread(api->fleet, &result.id, record, NULL);
+        api_watch_record(api, record);
+    }
+    // Count the client's record as rejected if its signer is unknown; only records from peers are kept until
+    // the signer becomes known. If we already have the record, it may not be on disk yet, so delay the reply
+    // until all pending writes are done.
+    api->self->rejected += outcome == INGEST_SIGNER_UNKNOWN;
+    if (outcome == INGEST_KNOWN)
+        result.ticket = api->self->outbox.ticket;
+    put->record = result.id.hash;
+    put->text =
+        base_copy_text(outcome == INGEST_REFUSED || outcome == INGEST_SIGNER_UNKNOWN ? result.text : "");
+    put->outcome = outcome == 0              ? CONTROL_PUT_ADDED
+                   : outcome == INGEST_KNOWN ? CONTROL_PUT_KNOWN
+                                             : CONTROL_PUT_REFUSED;
+    answer->ticket = MAX_OF(answer->ticket, result.ticket);
+}
+
+static bool push_to(struct api *api, const struct node_id *id, struct bytes records)
+{
+    return !node_id_equal(id, &api->self->id) && !fleet_is_offline(api->fleet, id) &&
+           !fleet_is_attached(api->fleet, id) && fleet_profile(api->fleet, id) == PROFILE_LAN &&
+           links_send(api->net, id, MESSAGE_RECORDS, records);
+}
+
+// Sends a request about a transient per-node job, with the definition, straight to the job's nodes. An
+// operator waits for the slowest of them, and the first wave of gossip usually misses a few.
+static void push_request(struct api *api, const struct hash *id)
+{
+    enum { NODE_COUNT_MAX = 64 };
+    const struct table_run_request *row = jobs_find_request(api->jobs, id);
+    char name[NAME_JOB_SIZE];
+    if (!row || !transient_is_job(row->body.name))
+        return;
+    name_join_job(row->body.namespace_name, row->body.name, name);
+    const struct job *job = jobs_find(api->jobs, name);
+    if (!job || !job->row || !job->spec.is_per_node)
+        return;
+    const struct bytes records[] = {table_record_bytes(job->row->active), table_record_bytes(row->record)};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct owner_rank rank;
+    size_t count = 0;
+    message_list_encode(records, COUNT_OF(records), &body);
+    owner_rank(api->jobs, job, NULL, 0, &rank);
+    for (size_t i = 0; i < rank.count; i++) // replicas first, since they drop the results of an unknown job
+        count += push_to(api, &rank.nodes[i], buffer_view(&body));
+    for (const struct directory_node *node = NULL;
+         count < NODE_COUNT_MAX && (node = jobs_next_node(api->jobs, job, node));)
+        if (!node_id_is_among(&node->id, rank.nodes, rank.count))
+            count += push_to(api, &node->id, buffer_view(&body));
+}
+
+// Returns how well the peer is suited to store a copy of a client's records, or 0 if it cannot.
+static unsigned rate_peer(const struct api *api, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(api->fleet->gossip, id);
+    if (!member || member->storage != MEMBER_STORAGE_OK || fleet_is_offline(api->fleet, id) ||
+        (fleet_is_attached(api->fleet, &api->self->id) && !fleet_is_home_link(api->fleet, id)))
+        return 0;
+    return 1u + links_is_open(api->net, id) + 2u * (fleet_state_of(api->fleet, id) == FLEET_ALIVE) +
+           8u * (fleet_profile(api->fleet, id) == PROFILE_LAN);
+}
+
+// Sends the records to two peers, and makes the answer wait for the first that has them on disk. Any peer
+// will do, because table sync passes them on. The confirmation is the reply to a query for no run: a node of
+// any version reads its disk only after the earlier writes are durable.
+static void copy_to_peers(struct api *api, struct answer *answer, const struct bytes *records, size_t count)
+{
+    CLEANUP(buffer_deinit) struct buffer query = {0};
+    struct candidate {
+        const struct node_id *id;
+        unsigned rating;
+    } best[2] = {{0}};
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_peer(&api->self->directory, node));) {
+        if (node_id_equal(&node->id, &api->self->id) || node->is_revoked ||
+            fleet_state_of(api->fleet, &node->id) == FLEET_LEFT || fleet_is_obsolete(api->fleet, node))
+            continue;
+        const struct candidate peer = {&node->id, rate_peer(api, &node->id)};
+        struct candidate *worse = &best[best[1].rating < best[0].rating];
+        *worse = peer.rating > worse->rating ? peer : *worse;
+        answer->is_unsynced = !answer->follow;
+    }
+    answer_begin_query(api->answers, answer);
+    message_query_encode(&(struct message_query){.type = MESSAGE_QUERY_CAUSE, .number = answer->query},
+                         &query);
+    const unsigned rating_min = (MAX_OF(best[0].rating, best[1].rating) + 1) / 2; // spares a slow second
+    for (const struct candidate *peer = best; peer < best + COUNT_OF(best); peer++)
+        if (peer->id && peer->rating >= rating_min && sync_push(api->net, peer->id, records, count) &&
+            !answer->follow)
+            // On another link the query would not follow the records
+            query_window_add(api->ingest, answer, peer->id, MESSAGE_QUERY_CAUSE, buffer_view(&query))
+                ->resends_left = 0;
+    answer->query = answer->waiting ? answer->query : 0;
+}
+
+void api_put(struct api *api, uint64_t client, const struct control_request *request)
+{
+    AUTO_FREE struct bytes *accepted = base_alloc(request->record_count + 1, sizeof *accepted);
+    size_t accepted_count = 0;
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer_await_disk(api->answers, answer);
+    answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
+    const bool is_urgent = only_revokes(request);
+    for (size_t i = 0; i < request->record_count; i++)
+        ingest_one(api, answer, request->records[i], is_urgent);
+    ingest_apply_changes(api->ingest);
+    for (size_t i = 0; i < answer->put_count; i++) {
+        if (answer->puts[i].outcome == CONTROL_PUT_ADDED)
+            push_request(api, &answer->puts[i].record);
+        if (answer->puts[i].outcome != CONTROL_PUT_REFUSED)
+            accepted[accepted_count++] = request->records[i];
+    }
+    if (answer->replicas && accepted_count)
+        copy_to_peers(api, answer, accepted, accepted_count);
+    if (answer->follow || answer->ticket <= api->self->settled_ticket)
+        api_put_done(api, answer);
+    else if (api->self->storage == EVENT_STORAGE_FAILED)
+        answer_close(api->answers, answer, 5,
+                     "this node has applied the revocation and is sending it to the others, but cannot save "
+                     "it because its disk has failed; check on another node");
+}
+
+void api_put_done(struct api *api, struct answer *answer)
+{
+    size_t refused = 0;
+    if (answer->kind == CONTROL_CLOCK_TRUST) {
+        api_clock_trusted(api, answer);
+        return;
+    }
+    if (answer->query || (!answer->follow && answer->ticket > api->self->settled_ticket))
+        return;
+    for (size_t i = 0; i < answer->put_count; i++) {
+        struct control_reply reply = {.kind = CONTROL_REPLY_PUT, .is.put = answer->puts[i]};
+        refused += answer->puts[i].outcome == CONTROL_PUT_REFUSED;
+        answer_reply(api->answers, answer->client, &reply);
+        if (answer->is_unsynced || answer->follow) // only the last part of a series is confirmed
+            reconciler_note_unconfirmed(api->ingest, &answer->puts[i].record);
+    }
+    answer_close(api->answers, answer, refused ? 1 : 0, "%s",
+                 answer->is_unsynced
+                     ? "no peer has confirmed a copy, so this may be stored only on this node; "
+                       "keep it running until `katydid members` shows a peer online"
+                     : "");
+}
+
+// --- events ---
+
+// Signs an event with this node's key, stores it and gossips it to the fleet. Returns the same values as
+// custom_events_add().
+static int emit(struct api *api, struct event_record *event, struct ingest_result *result)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    random_fill(&api->self->random, event->random, sizeof event->random);
+    event->stamp = stamp_next(&api->self->stamps, api->self->wall_ms);
+    event_record_encode(event, &body);
+    envelope_sign(&api->self->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
+    int outcome = ingest_record(api->ingest, buffer_view(&envelope), INGEST_CLIENT, result);
+    if (outcome == 0)
+        fleet_spread(api->fleet, &result->id, buffer_view(&envelope), NULL);
+    return outcome;
+}
+
+static const char *refuse_event(const struct api *api)
+{
+    if (answer_is_leaving(api->answers))
+        return "this node is leaving the fleet and cannot emit events; use another node";
+    if (!clock_is_trusted(api->self))
+        return "this node's clock is not trusted, so it cannot emit events; set the clock, or run `katydid "
+               "clock trust`";
+    if (api->self->storage == EVENT_STORAGE_FAILED)
+        return "this node's disk has failed";
+    return api->self->storage == EVENT_STORAGE_FULL
+               ? "this node's disk is full; free some space (`katydid status` says how much)"
+               : NULL;
+}
+
+static bool read_event(const struct control_request *request, struct event_record *ret_event)
+{
+    *ret_event = (struct event_record){.expires_ms = request->at_ms};
+    if (request->record_count)
+        ret_event->data = request->records[0];
+    return name_split_job(request->job, ret_event->namespace_name, ret_event->name) &&
+           ret_event->data.size <= LIMIT_EVENT_DATA_SIZE_MAX;
+}
+
+static void reply_when_stored(struct api *api, uint64_t client, const struct ingest_result *result,
+                              enum control_put_outcome outcome, bool is_copied)
+{
+    const struct event_set_item *event = event_set_find(&api->self->events, &result->id.hash);
+    struct answer *answer = answer_new(api->answers, client,
+                                       &(struct control_request){.kind = CONTROL_EMIT, .job = "", .run = ""});
+    answer_await_disk(api->answers, answer);
+    answer->puts = base_alloc(1, sizeof *answer->puts);
+    answer->puts[answer->put_count++] =
+        (struct control_put){.record = result->id.hash, .outcome = outcome, .text = base_copy_text("")};
+    answer->ticket = result->ticket;
+    if (is_copied && event) {
+        const struct bytes record = event_set_envelope(event);
+        copy_to_peers(api, answer, &record, 1);
+    }
+    api_put_done(api, answer);
+}
+
+void api_emit(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct event_record event;
+    struct ingest_result result = {.text = refuse_event(api)};
+    if (!result.text && !read_event(request, &event))
+        result.text = "an event needs a valid name and at most 4096 bytes of data";
+    int outcome = result.text ? INGEST_REFUSED : emit(api, &event, &result);
+    if (outcome != 0) {
+        answer_last(api->answers, client, 1, "%s", result.text);
+        return;
+    }
+    reply_when_stored(api, client, &result, CONTROL_PUT_ADDED, request->replicas);
+}
+
+static void answer_sender(struct api *api, const char *job, uint64_t client, enum webhook_outcome outcome)
+{
+    if (outcome != WEBHOOK_ACCEPTED && outcome != WEBHOOK_DUPLICATE)
+        webhooks_count(api->ingest->sources, job, outcome, 1);
+    answer_last(api->answers, client, WEBHOOK_EXIT_BASE + (uint32_t)outcome, "%s", "");
+}
+
+static void on_delivery(void *api, const char *job, uint64_t client, enum delivery_outcome outcome)
+{
+    static const enum webhook_outcome OUTCOMES[] = {[DELIVERY_ACCEPTED] = WEBHOOK_ACCEPTED,
+                                                    [DELIVERY_DUPLICATE] = WEBHOOK_DUPLICATE,
+                                                    [DELIVERY_SHARE_FULL] = WEBHOOK_TOO_MANY_EVENTS,
+                                                    [DELIVERY_UNAVAILABLE] = WEBHOOK_UNAVAILABLE};
+    answer_sender(api, job, client, OUTCOMES[outcome]);
+}
+
+// Emits the request as a fleet-wide event, which is all that version 1.0 understands. Such an event would not
+// outlast a pause.
+static void emit_for_old_nodes(struct api *api, const struct job *job, uint64_t client,
+                               struct event_record *event)
+{
+    struct ingest_result result;
+    if (job->spec.is_paused)
+        answer_sender(api, job->name, client, WEBHOOK_PAUSED);
+    else if (event->data.size > LIMIT_EVENT_DATA_SIZE_MAX || emit(api, event, &result) != 0)
+        answer_sender(api, job->name, client, WEBHOOK_OLD_NODES);
+    else
+        reply_when_stored(api, client, &result, CONTROL_PUT_ADDED, true);
+}
+
+void api_webhook(struct api *api, const struct webhook_report *report)
+{
+    struct trigger_sources *sources = api->ingest->sources;
+    if (report->kind == WEBHOOK_LISTENER) {
+        webhooks_on_listener(sources, report);
+        return;
+    }
+    if (report->kind == WEBHOOK_REFUSALS) {
+        webhooks_count(sources, report->job, report->outcome, report->count);
+        return;
+    }
+    struct delivery_submission submission = {
+        .data = buffer_view(&report->data), .on_done = on_delivery, .context = api, .tag = report->client};
+    struct job *job = jobs_find(api->jobs, report->job);
+    const enum webhook_outcome outcome = api->self->storage == EVENT_STORAGE_FULL ? WEBHOOK_DISK_FULL
+                                         : refuse_event(api)
+                                             ? WEBHOOK_UNAVAILABLE
+                                             : webhooks_admit(sources, report, &submission.event);
+    if (outcome == WEBHOOK_DUPLICATE) // the earlier event may not be on disk yet
+        reply_when_stored(api, report->client, &(struct ingest_result){.ticket = api->self->outbox.ticket},
+                          CONTROL_PUT_KNOWN, false);
+    else if (outcome != WEBHOOK_ACCEPTED)
+        answer_sender(api, report->job, report->client, outcome);
+    else if (inbox_sync_find_old_node(
+                 inbox_get(&sources->deliveries, inbox_id_of(job, inbox_webhook_source(job)))))
+        emit_for_old_nodes(api, job, report->client, &submission.event);
+    else
+        deliveries_submit(&sources->deliveries, job, &submission);
+}

@@ -1,0 +1,177 @@
+#include "node/core/requests/api/api.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/directory_node.h"
+#include "crdt/directory_record.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "crdt/record_queue.h"
+#include "crdt/table_job_merge.h"
+#include "crdt/table_record.h"
+#include "node/core/fleet/membership/join_sessions.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/net.h"
+#include "node/core/fleet/workers/upstream_outlines.h"
+#include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "proto/record/transient_job.h"
+
+#include <string.h>
+
+void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
+    answer_reply(api->answers, client, &reply);
+}
+
+static void reply_with_id(struct api *api, uint64_t client, const struct record_id *id, struct bytes envelope)
+{
+    CLEANUP(buffer_deinit) struct buffer record = {0};
+    buffer_add(&record, id->hash.b, sizeof id->hash.b);
+    buffer_add(&record, envelope.data, envelope.size);
+    api_reply_record(api, client, buffer_view(&record));
+}
+
+// Sends the record without its body, which the client does not need. The bodies of one key's records could
+// overflow the client's queue, and so prevent the key's revocation.
+static void reply_header(struct api *api, uint64_t client, const struct record_id *id,
+                         const struct table_record *record)
+{
+    uint8_t header[ENVELOPE_HEADER_SIZE] = {0};
+    memcpy(header, record->envelope, sizeof header - sizeof(uint32_t)); // all but the size of the body
+    header[1] = ENVELOPE_VERSION; // without the proof of a group signature
+    reply_with_id(api, client, id, bytes_of(header, sizeof header));
+}
+
+// Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
+// are left out, since they expire quickly. So are crafted records that use up the incarnation numbers of a
+// name, which only becomes usable again if the revocation voids them.
+static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
+        for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
+            const struct node_id by = table_record_signer(record);
+            if (record->is_live && node_id_equal(&by, signer) && record->incarnation < INT64_MAX / 2)
+                reply_header(api, client, &record->id, record);
+        }
+}
+
+// Sends the ids of the signer's outlines that workers need, each with the header of its definition.
+static void reply_outlines(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));) {
+        const struct node_id by = job->active ? table_record_signer(job->active) : (struct node_id){0};
+        const struct table_job_key key = table_job_get_key(job);
+        char name[NAME_JOB_SIZE];
+        struct record_id id;
+        name_join_job(key.namespace_name, key.name, name);
+        if (node_id_equal(&by, signer) && job->incarnation < INT64_MAX / 2 &&
+            completions_may_reach_worker(api->ingest->sources, name) &&
+            outlines_find(api->self, job, &id) == OUTLINES_VALID)
+            reply_header(api, client, &id, job->active);
+    }
+}
+
+// Sends the node records signed by `signer`, and its invites with the records of the nodes that used them.
+// Unused invites are left out.
+static void reply_nodes(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        for (const struct directory_record *record = node->records; record; record = record->next) {
+            const struct directory_record *invite = record->invite;
+            bool is_invited = invite && node_id_equal(&invite->signer, signer);
+            if (is_invited)
+                reply_with_id(api, client, &invite->id, directory_record_bytes(invite));
+            if (is_invited || node_id_equal(&record->signer, signer))
+                reply_with_id(api, client, &record->id, directory_record_bytes(record));
+        }
+}
+
+// Sends the revocations of tokens that `signer` signed. Without them, those tokens would be valid again.
+static void reply_revocations(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (const struct directory_record *record = NULL;
+         (record = join_sessions_next_record(api->net, record, ENVELOPE_INVITE));)
+        if (!record->body.invite.uses && node_id_equal(&record->signer, signer))
+            reply_with_id(api, client, &record->id, directory_record_bytes(record));
+}
+
+// Sends the definitions of the transient jobs that `signer` signed.
+static void reply_transient(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if (job->row && node_id_equal(&job->spec.signer, signer) && transient_is_job(job->name))
+            api_reply_record(api, client, table_record_bytes(job->row->active));
+    }
+}
+
+void api_signed(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct node_id signer;
+    if (!hex_decode(request->run, signer.b, sizeof signer.b)) {
+        answer_last(api->answers, client, 1, "invalid signer id");
+        return;
+    }
+    if (request->chunks) {
+        reply_transient(api, client, &signer);
+    } else {
+        reply_jobs(api, client, &signer);
+        reply_outlines(api, client, &signer);
+        reply_nodes(api, client, &signer);
+        reply_revocations(api, client, &signer);
+    }
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_secrets(struct api *api, uint64_t client, const struct control_request *request)
+{
+    (void)request;
+    for (struct table_job *secret = NULL; (secret = table_next_secret(&api->self->table, secret));)
+        for (const struct table_record *record = NULL; (record = table_job_next_record(secret, record));)
+            if (record->is_live)
+                api_reply_record(api, client, table_record_bytes(record));
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+// Iterates over the invites whose token has no final revocation. Pass NULL to start; returns NULL at the end.
+static const struct directory_record *next_unclosed(const struct net *net,
+                                                    const struct directory_record *last)
+{
+    while ((last = join_sessions_next_record(net, last, ENVELOPE_INVITE))) {
+        const struct directory_record *revocation = net->self->directory.final_revocations;
+        while (revocation && !directory_record_has_token(revocation, &last->body.invite))
+            revocation = revocation->next;
+        if (last->body.invite.uses && !revocation)
+            break;
+    }
+    return last;
+}
+
+void api_invites(struct api *api, uint64_t client, const struct control_request *request)
+{
+    for (const struct directory_record *invite = NULL;
+         (invite = request->with_spent ? next_unclosed(api->net, invite)
+                                       : join_sessions_next_open(api->net, invite));)
+        api_reply_record(api, client, directory_record_bytes(invite));
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_authority(struct api *api, uint64_t client, const struct control_request *request)
+{
+    if (request->from_number == 0)
+        api_reply_record(api, client, buffer_view(&api->self->authority.genesis_envelope));
+    for (size_t i = authority_log_index_of(&api->self->authority, request->from_number);
+         i < api->self->authority.entry_count; i++)
+        api_reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
+    struct record_id id;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        directory_prove(&api->self->directory, &node->id, &proof);
+    while (record_queue_pop(&proof, &id))
+        api_reply_record(api, client,
+                         directory_record_bytes(directory_find_record(&api->self->directory, &id)));
+    answer_last(api->answers, client, 0, "%s", "");
+}

@@ -1,0 +1,20 @@
+// audit_gate.h - refuses the records that the audit log has no space for, and reports the accepted ones.
+//
+// The store says which keys have used up their share (io/store/audit_table.h). Only records from clients and
+// workers are refused: another peer has logged its own, and the tables of peers must converge.
+#ifndef NODE_CORE_REQUESTS_INGEST_AUDIT_GATE_H
+#define NODE_CORE_REQUESTS_INGEST_AUDIT_GATE_H
+
+#include "proto/record/signed_envelope.h"
+
+struct self;
+
+// Returns true if the record is new and its signer's share is too full for it. That is never so for an entry
+// of the authority log, an expulsion or the revocation of an invite.
+bool audit_gate_refuses(const struct self *self, struct bytes record);
+// Writes a line about a new, verified record to the agent's log, if `history` lists it or it is an operator's
+// event. Also adds the cancellation of another key's `exec` to the audit log, because the store knows no
+// authors.
+void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id);
+
+#endif

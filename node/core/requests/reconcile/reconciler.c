@@ -1,0 +1,220 @@
+#include "node/core/requests/reconcile/reconciler.h"
+
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/clock_trust.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/reconcile/inquiry_rule.h"
+#include "proto/base/backoff.h"
+#include "proto/base/time_units.h"
+
+enum {
+    STEP_COUNT = BOUND(32, 2), // inquiries of one kind that are examined in one step
+    NOT_READY_MS = 1000,
+    // Time after an expiry in which a last claim arrives, and a node that has just failed is declared dead
+    GRACE_MS = 20 * 1000,
+    REST_ROW_COUNT = 64,
+    REST_MS = 50, // a large answer is followed by a pause for each of this many rows
+};
+
+static const struct backoff UNANSWERED = {1000, 3600 * 1000};
+
+static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
+    [INQUIRY_DOUBT] = &DOUBT_RULE,
+    [INQUIRY_CAUSE] = &CAUSE_RULE,
+    [INQUIRY_JOB_CLAIMS] = &JOB_CLAIMS_RULE,
+    [INQUIRY_CLAIM] = &CLAIM_RULE,
+    [INQUIRY_REMOVED] = &REMOVED_RULE,
+    [INQUIRY_SUMMARY] = &SUMMARY_RULE,
+    [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
+    [INQUIRY_RUN_RECORD] = &RUN_RECORD_RULE,
+    [INQUIRY_EXPIRED_RUN] = &EXPIRED_RUN_RULE,
+    [INQUIRY_LATE_TASKS] = &LATE_TASKS_RULE,
+    [INQUIRY_UPSTREAM] = &UPSTREAM_RULE,
+};
+
+static timer_callback start_queries;
+static answer_callback on_answer;
+
+static bool may_reconcile(const struct ingest *ingest)
+{
+    return ingest->self->is_ready && fleet_is_settled(ingest->fleet) && !fleet_is_out(ingest->fleet) &&
+           ingest->self->storage != EVENT_STORAGE_FAILED;
+}
+
+static void plan_queries(struct ingest *ingest, uint64_t at_ms)
+{
+    timer_start(&ingest->self->timers, &ingest->self->inquiries.timer, MAX_OF(at_ms, ingest->self->now_ms),
+                start_queries, ingest);
+}
+
+static void enqueue(struct ingest *ingest, struct inquiry *inquiry)
+{
+    struct inquiry_queue *queue = &ingest->self->inquiries.queues[inquiry->kind];
+    inquiry->state = INQUIRY_QUEUED;
+    inquiry->next = NULL;
+    *(queue->first ? &queue->last->next : &queue->first) = inquiry;
+    queue->last = inquiry;
+    plan_queries(ingest, 0);
+}
+
+static void on_due(void *ingest, struct timeout *timer)
+{
+    struct inquiry *inquiry = CONTAINER_OF(timer, struct inquiry, timer);
+    if (inquiry->state == INQUIRY_RESTING)
+        enqueue(ingest, inquiry);
+    else if (inquiry->state == INQUIRY_OUTDATED)
+        inquiry_wake(((struct ingest *)ingest)->self, inquiry, REST_MS);
+}
+
+void reconciler_init(struct ingest *ingest)
+{
+    inquiries_init(&ingest->self->inquiries, on_due, ingest);
+}
+
+// Ends a round of queries.
+static void conclude(struct ingest *ingest, struct inquiry *inquiry, enum inquiry_next_step next)
+{
+    const struct inquiry_rule *rule = RULES[inquiry->kind];
+    assert(next != INQUIRY_ASK);
+    if (next == INQUIRY_SETTLED && inquiry->state != INQUIRY_OUTDATED) {
+        inquiry_close(ingest->self, inquiry);
+        return;
+    }
+    inquiry->state = INQUIRY_RESTING;
+    inquiry->page_ms = inquiry->step = inquiry->miss_count = 0;
+    if (next == INQUIRY_WAIT)
+        inquiry_wake(
+            ingest->self, inquiry,
+            MIN_OF(rule->wait_min_ms + (ingest->self->now_ms - inquiry->woken_ms) / 4, rule->wait_max_ms));
+}
+
+static void on_row(void *context, const struct event_row *row)
+{
+    struct inquiry *inquiry = context;
+    if (RULES[inquiry->kind]->on_row)
+        RULES[inquiry->kind]->on_row(inquiry->context, inquiry, row);
+}
+
+static void ask(struct ingest *ingest, struct inquiry *inquiry)
+{
+    const struct ledger_occurrence *run = &inquiry->subject;
+    struct inquiry_query query = {.filter = {.kind = run->due_ms ? EFFECT_QUERY_DUE : EFFECT_QUERY_CAUSE,
+                                             .job = run->job,
+                                             .cause = run->cause,
+                                             .since_ms = run->due_ms,
+                                             .until_ms = run->due_ms,
+                                             .limit = 1},
+                                  .reach = QUERY_FLEET};
+    const enum inquiry_next_step next = RULES[inquiry->kind]->ask(ingest, inquiry, &query);
+    if (next != INQUIRY_ASK) {
+        conclude(ingest, inquiry, next);
+        return;
+    }
+    ingest->self->inquiries.queues[inquiry->kind].asking_count++;
+    inquiry->return_count = ingest->fleet->contacts.return_count;
+    query_start(ingest, query.filter, query.reach, on_answer, inquiry)->on_row = on_row;
+}
+
+// Returns true if every node that is online has answered. One that has returned meanwhile was not asked.
+static bool is_complete(const struct ingest *ingest, const struct inquiry *inquiry,
+                        const struct answer *answer)
+{
+    return answer->local || (query_is_complete(ingest, answer) &&
+                             inquiry->return_count == ingest->fleet->contacts.return_count);
+}
+
+static void on_answer(void *context, struct answer *answer)
+{
+    struct inquiry *inquiry = context;
+    struct ingest *ingest = inquiry->context;
+    const struct inquiry_rule *rule = RULES[inquiry->kind];
+    struct inquiry_queue *queue = &ingest->self->inquiries.queues[inquiry->kind];
+    assert(inquiry->state >= INQUIRY_ASKING && queue->asking_count > 0);
+    queue->asking_count--;
+    queue->rest_ms =
+        MAX_OF(queue->rest_ms, ingest->self->now_ms + answer->history.count / REST_ROW_COUNT * REST_MS);
+    if (queue->first)
+        plan_queries(ingest, 0);
+    const bool has_read_failed = answer->local && answer->unreachable_count;
+    if (!may_reconcile(ingest) || has_read_failed ||
+        (!is_complete(ingest, inquiry, answer) && inquiry->miss_count < rule->patience_count)) {
+        inquiry->state = INQUIRY_RESTING;
+        inquiry_wake(ingest->self, inquiry, backoff_after_ms(&UNANSWERED, inquiry->miss_count++));
+        return;
+    }
+    history_sort(&answer->history);
+    const enum inquiry_next_step next = rule->judge(ingest, inquiry, answer);
+    inquiry->step++;
+    if (next == INQUIRY_ASK)
+        ask(ingest, inquiry);
+    else
+        conclude(ingest, inquiry, next);
+}
+
+static void serve_queue(struct ingest *ingest, struct inquiry_queue *queue, const struct inquiry_rule *rule)
+{
+    struct self *self = ingest->self;
+    for (size_t count = 0; queue->first && queue->asking_count < rule->parallel_count; count++) {
+        if (self->now_ms < queue->rest_ms || count == STEP_COUNT) {
+            plan_queries(ingest, MAX_OF(queue->rest_ms, self->now_ms + 1));
+            return;
+        }
+        struct inquiry *inquiry = queue->first;
+        const uint64_t steps = self->effort.calendar_steps;
+        queue->first = inquiry->next;
+        inquiry->state = INQUIRY_ASKING;
+        timer_stop(&self->timers, &inquiry->timer);
+        ask(ingest, inquiry);
+        // Calendars may take one step's budget per second
+        queue->rest_ms = self->now_ms + rule->interval_ms +
+                         (self->effort.calendar_steps - steps) * 1000 / SELF_CALENDAR_STEPS;
+    }
+}
+
+static void start_queries(void *context, struct timeout *timer)
+{
+    struct ingest *ingest = context;
+    (void)timer;
+    if (!may_reconcile(ingest))
+        plan_queries(ingest, ingest->self->now_ms + NOT_READY_MS);
+    for (size_t kind = 0; may_reconcile(ingest) && kind < INQUIRY_KIND_COUNT; kind++)
+        serve_queue(ingest, &ingest->self->inquiries.queues[kind], RULES[kind]);
+}
+
+// Examines the events and run requests that have expired since the last call. After a start, those are all
+// expired ones on the disk. A distrusted clock will do, because it is then corrected to the peers' time or to
+// the latest time on disk.
+static void survey_expiries(struct ingest *ingest)
+{
+    struct self *self = ingest->self;
+    const int64_t since_ms = self->inquiries.surveyed_ms, until_ms = self->wall_ms - GRACE_MS;
+    if (may_reconcile(ingest) && clock_is_checked(self)) {
+        unstarted_runs_survey(ingest, since_ms, until_ms);
+        undelivered_causes_survey(ingest, since_ms, until_ms);
+        self->inquiries.surveyed_ms = until_ms;
+    } else if (fleet_is_out(ingest->fleet) || self->storage == EVENT_STORAGE_FAILED) {
+        self->inquiries.surveyed_ms = until_ms; // this node can record nothing, and must go on pruning
+    }
+}
+
+bool reconciler_may_prune(struct ingest *ingest)
+{
+    const struct self *self = ingest->self;
+    expired_work_survey(ingest);
+    return !ingest->self->inquiries.survey.checking_count &&
+           !table_next_expiring(&self->table, self->inquiries.surveyed_ms, clock_aging_ms(self) - DAY_MS,
+                                NULL);
+}
+
+void reconciler_survey(struct ingest *ingest)
+{
+    expired_work_survey(ingest);
+    survey_expiries(ingest);
+    if (!may_reconcile(ingest))
+        return;
+    if (fleet_scan_is_due(ingest->fleet, &ingest->self->inquiries.survey.scan_ms)) {
+        departed_claims_survey(ingest);
+        missed_upstream_survey(ingest);
+    }
+}

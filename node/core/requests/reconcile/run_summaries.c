@@ -1,0 +1,394 @@
+// run_summaries.c - writes the summary of a run of a per-node job: one signed result that stands for all its
+// tasks, and by which the run triggers downstream jobs (causes/pending_summaries.h).
+//
+// The first selected replica writes it once every task has ended, or once only offline nodes remain and their
+// catch-up window has closed. The outcome is the one that `katydid runs` shows. A late result may raise it,
+// and two summaries of one run trigger the same downstream run. The other replicas keep watching the run
+// until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
+#include "crdt/node_directory.h"
+
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/content/task_index.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/jobs/replication/ledger.h"
+#include "node/core/jobs/replication/ledger_writer.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/reconcile/inquiry_rule.h"
+#include "node/core/requests/reconcile/split_retry.h"
+#include "node/core/requests/runs/run_tally.h"
+#include "node/ledger/collection_failure.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/record_signer.h"
+#include "node/ledger/row_accessors.h"
+#include "node/ledger/run_outcome.h"
+
+#include <string.h>
+
+// A run that gets no new record is checked less and less often, for nodes that have gone offline.
+enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };
+
+// Returns the run's job if this node is one of its replicas, otherwise NULL.
+static struct job *find_job(const struct ingest *ingest, const struct ledger_occurrence *run)
+{
+    struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
+    return job && job->row && job->spec.is_per_node && owner_is_replica(ingest->jobs, job) ? job : NULL;
+}
+
+static bool is_summary_of(const struct answer_summary *summary, const struct history_item *row)
+{
+    struct ledger_occurrence run = attempts_occurrence(row->job, row->incarnation, &row->key);
+    run.target = (struct node_id){{0}};
+    return attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms);
+}
+
+// Returns the run's summary with the highest status, or NULL.
+static const struct answer_summary *find_summary(const struct answer *answer, const struct history_item *run)
+{
+    const struct answer_summary *best = NULL;
+    for (size_t i = 0; i < answer->summary_count; i++) {
+        const struct answer_summary *summary = &answer->summaries[i];
+        if (is_summary_of(summary, run))
+            best = best && best->status >= summary->status ? best : summary;
+    }
+    return best;
+}
+
+static bool is_selected(const struct ingest *ingest, const struct job *job, const struct node_id *id)
+{
+    const struct signer_statement now = {
+        .began_ms = ingest->self->wall_ms, .written_ms = ingest->self->wall_ms, .is_summary = true};
+    const struct directory_node *node = directory_find(&ingest->self->directory, id);
+    return node && signer_counts(signer_judge(&now, node, jobs_definition(ingest->jobs, job), INT64_MAX));
+}
+
+static bool has_files(const struct history_item *run)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const struct history_run *attempt = history_deciding_run(task);
+        if (attempt && attempt->files.size_bytes)
+            return true;
+    }
+    return false;
+}
+
+// Writes the run's summary as occurrence `as`, from which the downstream runs get their cause.
+static void write_summary(struct ingest *ingest, const struct job *job, const struct inquiry *inquiry,
+                          const struct history_item *run, const struct ledger_occurrence *as)
+{
+    const struct occurrence_id id = occurrence_id_of(as);
+    const struct run_outcome outcome = tally_outcome(ingest, run);
+    struct reason reason = run_outcome_explain(&outcome, "nodes");
+    struct ledger_result result = {.occurrence = *as,
+                                   .root = inquiry->subject.due_ms ? (struct ledger_root){0} : run->root,
+                                   .run = run_id_of(&id, &ingest->self->id, ingest->self->generation, 1),
+                                   .attempt = 1,
+                                   .status = outcome.status,
+                                   .reason = reason.packed,
+                                   .exit_code = -1,
+                                   .count = 1,
+                                   .generation = ingest->self->generation,
+                                   .definition = job->spec.definition_id,
+                                   .is_summary = true};
+    // The run ends with its last task, or else when the wait for the missing ones is over.
+    if (((const struct summaries_item *)inquiry->detail)->split == SPLIT_SUCCEEDED)
+        result.ended_ms = ingest->self->wall_ms;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const struct history_run *attempt = history_deciding_run(task);
+        int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
+        result.ended_ms =
+            MAX_OF(result.ended_ms, task->is_derived || !ended_ms ? ingest->self->wall_ms : ended_ms);
+        if (attempt && collection_failure_find(attempt->reason) && !collection_failure_find(reason.packed))
+            reason_append(&reason, REASON_CONST(COLLECT_IN_TASK));
+    }
+    if (is_selected(ingest, job, &ingest->self->id)) // no other node may name files
+        result.files = task_index_store_run(&ingest->ledger->contents, job, run);
+    else if (has_files(run))
+        reason_append(&reason,
+                      reason_make(REASON_COLLECT_FAILED, "no node of the job is online to list them").packed);
+    ledger_writer_write_result(ingest->ledger, &result);
+}
+
+// Returns true if this node is the first replica that the job selects. If there is none, the first replica
+// writes the summary, except of a success, which would not count (ledger/record_signer.h).
+static bool is_writer(const struct ingest *ingest, const struct job *job, enum ledger_status status)
+{
+    struct owner_rank rank;
+    owner_rank(ingest->jobs, job, NULL, 0, &rank);
+    for (size_t i = 0; i < rank.count; i++)
+        if (is_selected(ingest, job, &rank.nodes[i]))
+            return node_id_equal(&rank.nodes[i], &ingest->self->id);
+    return status != LEDGER_OK && rank.count && node_id_equal(&rank.nodes[0], &ingest->self->id);
+}
+
+static const struct history_item *find_run(const struct ingest *ingest, struct answer *answer,
+                                           const struct inquiry *inquiry)
+{
+    const struct summaries_item *item = inquiry->detail;
+    const struct ledger_occurrence *of = &inquiry->subject;
+    struct history_item wanted = {.incarnation = of->incarnation, .key = attempts_key_of(of, of->due_ms)};
+    memcpy(wanted.job, of->job, sizeof wanted.job);
+    // Ignore the low-water marks, or the tasks that remain would pass for the whole run. Once a split retry
+    // has succeeded, expect no further tasks.
+    answer->history_end.deleted_ms = item->split == SPLIT_SUCCEEDED ? INT64_MAX : 0;
+    tally_clip(ingest, &answer->history, of->due_ms - 1, of->due_ms);
+    tally_group(ingest, answer, &answer->history, &wanted);
+    for (size_t i = 0; i < answer->history.count; i++)
+        if (answer->history.items[i].task_count && history_is_same_run(&answer->history.items[i], &wanted))
+            return &answer->history.items[i];
+    return NULL;
+}
+
+// Notes whether the run waits for an online node that has no record of it (alerts/overdue.c reports that).
+static void note_absent_tasks(const struct ingest *ingest, const struct history_item *run,
+                              struct summaries_item *item)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        if (!task->is_derived || fleet_is_offline(ingest->fleet, &task->key.target) ||
+            tally_task(ingest, task).status != LEDGER_OPEN)
+            continue;
+        item->absent = task->key.target;
+        item->absent_ms = item->absent_ms ? item->absent_ms : ingest->self->wall_ms;
+        return;
+    }
+    item->absent_ms = 0;
+}
+
+// Returns true if this replica is to write a summary that is overdue in the whole fleet. The writer may never
+// learn of the run, if it was offline for longer than the job's history.
+static bool stands_in(struct ingest *ingest, const struct answer *answer, const struct job *job,
+                      struct inquiry *inquiry)
+{
+    struct summaries_item *item = inquiry->detail;
+    if (!item->ended_ms || !is_selected(ingest, job, &ingest->self->id))
+        return false;
+    const int64_t left_ms = item->ended_ms + SUMMARIES_STAND_IN_MS - ingest->self->wall_ms;
+    if (left_ms <= 0 && !answer->local)
+        return true;
+    item->asks_fleet = left_ms <= 0;
+    inquiry_wake(ingest->self, inquiry, (uint64_t)MAX_OF(left_ms, 0));
+    return false;
+}
+
+// Watches a successful run whose summary is up to another node. Only the job's own nodes can sign it, and
+// they may all be offline. Returns true if the run is given up.
+static bool await_writer(struct ingest *ingest, const struct answer *answer, struct inquiry *inquiry)
+{
+    struct summaries_item *item = inquiry->detail;
+    const int64_t waited_ms = ingest->self->wall_ms - item->ended_ms;
+    item->asks_fleet |= waited_ms >= SUMMARIES_LATE_MS;
+    item->is_late = waited_ms >= SUMMARIES_LATE_MS && !answer->local;
+    if (!item->is_late || waited_ms < SUMMARIES_EXPIRY_MS)
+        return false;
+    summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_EXPIRED);
+    return true;
+}
+
+static bool lacks_tasks(const struct history_item *run)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (task->is_derived)
+            return true;
+    return false;
+}
+
+// Returns true if a task has a record that ends it without a success.
+static bool has_failed_task(const struct ingest *ingest, const struct history_item *run)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const enum ledger_status status = tally_task(ingest, task).status;
+        if (!task->is_derived && status != LEDGER_OK && status != LEDGER_OPEN)
+            return true;
+    }
+    return false;
+}
+
+// Returns true if every task without a success is on a node that has been in contact since the run began, so
+// that it may have run there.
+static bool may_have_succeeded(const struct ingest *ingest, const struct history_item *run)
+{
+    const int64_t began_ms = (int64_t)ingest->self->now_ms - (ingest->self->wall_ms - history_time_ms(run));
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (tally_task(ingest, task).status != LEDGER_OK &&
+            fleet_is_offline(ingest->fleet, &task->key.target) &&
+            contact_history_get(ingest->fleet, &task->key.target).until_ms < began_ms)
+            return false;
+    return !has_failed_task(ingest, run);
+}
+
+// Returns the wall time up to which finished runs are pruned. `deleted_ms` is the highest low-water mark in
+// an answer.
+static int64_t history_start_ms(const struct ingest *ingest, const struct job *job, int64_t deleted_ms)
+{
+    return MAX_OF(deleted_ms, jobs_retention(ingest->jobs, job->name).since_ms);
+}
+
+// Returns true if the run may have lost tasks to pruning before it ended at wall time `ended_ms`, unnoticed
+// by its replicas. Any other run without a summary is one whose summary has been pruned.
+static bool may_lack_summary(const struct ingest *ingest, const struct job *job,
+                             const struct inquiry *inquiry, int64_t deleted_ms, int64_t ended_ms)
+{
+    const struct summaries_item *item = inquiry->detail;
+    const struct self *self = ingest->self;
+    const int64_t age_ms = self->wall_ms - ended_ms;
+    const int64_t watched_ms =
+        (int64_t)self->now_ms - MAX_OF((int64_t)job->evidence.replica_ms, ingest->fleet->contacts.awake_ms);
+    const int64_t kept_ms = self->wall_ms - history_start_ms(ingest, job, deleted_ms);
+    return age_ms <= watched_ms || (ended_ms - item->began_ms > kept_ms && age_ms < SUMMARIES_EXPIRY_MS);
+}
+
+// Handles a run that lacks tasks which may have been pruned, so that this node cannot know its outcome. A
+// replica that has kept them writes the summary. If none comes, the run is reported. Returns true if the run
+// needs no further check.
+static bool leave_to_others(struct ingest *ingest, const struct answer *answer, struct inquiry *inquiry,
+                            const struct history_item *run, int64_t deleted_ms)
+{
+    struct summaries_item *item = inquiry->detail;
+    const struct job *job = find_job(ingest, &inquiry->subject);
+    const struct self *self = ingest->self;
+    const struct run_outcome outcome = tally_outcome(ingest, run);
+    int64_t ended_ms = 0;
+    item->began_ms = history_time_ms(run); // keeps what is left of it
+    item->asks_fleet = true;
+    if (answer->local)
+        return false;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (history_deciding_run(task))
+            ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
+    if (!may_lack_summary(ingest, job, inquiry, deleted_ms, ended_ms) || has_failed_task(ingest, run) ||
+        find_summary(answer, run) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
+        return true;
+    if (outcome.open_count || self->wall_ms < ended_ms + SUMMARIES_LATE_MS)
+        return false;
+    summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
+    return true;
+}
+
+// Returns true if the run needs no further check until another of its records arrives.
+static bool settle(struct ingest *ingest, struct answer *answer, const struct job *job,
+                   struct inquiry *inquiry)
+{
+    struct summaries_item *item = inquiry->detail;
+    const int64_t deleted_ms = answer->history_end.deleted_ms;
+    const struct history_item *run = find_run(ingest, answer, inquiry);
+    const uint64_t now_ms = ingest->self->now_ms;
+    if (!run) {
+        item->absent_ms = 0;
+        return !answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX;
+    }
+    item->is_watched |= deleted_ms < history_time_ms(run);
+    if (!item->is_watched && lacks_tasks(run))
+        return leave_to_others(ingest, answer, inquiry, run, deleted_ms);
+    const struct run_outcome outcome = tally_outcome(ingest, run);
+    const int64_t left_ms = tally_deadline_ms(ingest, run) - ingest->self->wall_ms;
+    const struct answer_summary *written = find_summary(answer, run);
+    item->began_ms = history_time_ms(run);
+    note_absent_tasks(ingest, run, item);
+    if (split_retry_is_possible(ingest, run) &&
+        completions_is_awaited(ingest->sources, job->name, LEDGER_OK)) {
+        item->split = SPLIT_CHECKING;
+        item->root_ms = run->root.time_ms;
+    }
+    if (outcome.status == LEDGER_OK && !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
+        return true;
+    if (outcome.status != LEDGER_OPEN && written && outcome.status <= written->status)
+        return true;
+    if (left_ms >= 0)
+        inquiry_wake(ingest->self, inquiry, (uint64_t)left_ms + 1);
+    if (left_ms >= 0 && (outcome.open_count || outcome.offline_count)) {
+        item->ended_ms = 0;
+        // A replica that was offline gets no copy of tasks that are older than the job's history.
+        item->asks_fleet = item->absent_ms && ingest->self->wall_ms - item->absent_ms >= RECHECK_MS_MIN &&
+                           is_writer(ingest, job, LEDGER_OK);
+        return false;
+    }
+    item->ended_ms = outcome.status == LEDGER_OPEN ? 0
+                     : item->ended_ms              ? item->ended_ms
+                                                   : ingest->self->wall_ms;
+    if (!is_writer(ingest, job, outcome.status) && !stands_in(ingest, answer, job, inquiry))
+        return outcome.status == LEDGER_OK && await_writer(ingest, answer, inquiry);
+    // This node may lack records, for example if it became a replica only recently. Only a success is certain
+    // without asking the others.
+    if (answer->local && outcome.status != LEDGER_OK) {
+        item->asks_fleet = true;
+        if (outcome.status != LEDGER_OPEN)
+            inquiry_wake(ingest->self, inquiry, 0);
+        return false;
+    }
+    if (outcome.status == LEDGER_OPEN)
+        return false;
+    // Report a run older than the history: a missing task may have succeeded and been pruned
+    if (outcome.status != LEDGER_OK && may_have_succeeded(ingest, run) &&
+        item->began_ms <= history_start_ms(ingest, job, deleted_ms) &&
+        completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
+        summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
+    write_summary(ingest, job, inquiry, run, written ? &written->run : &inquiry->subject);
+    return true;
+}
+
+static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
+{
+    const struct summaries_item *item = inquiry->detail;
+    const struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
+    if (!item->is_done && job && !job->spec.is_per_node)
+        summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_EDITED);
+    query->reach = item->asks_fleet && item->split != SPLIT_CHECKING ? QUERY_FLEET : QUERY_LOCAL;
+    if (item->split == SPLIT_CHECKING)
+        query_add_root(&query->filter, item->root_ms, item->began_ms);
+    return !item->is_done && find_job(ingest, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
+}
+
+static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
+{
+    struct summaries_item *item = inquiry->detail;
+    const struct job *job = find_job(ingest, &inquiry->subject);
+    // The tasks of the original run do not wake this inquiry, so it polls even after a summary of a miss
+    if (item->split == SPLIT_CHECKING) {
+        const struct history_item *run = job ? find_run(ingest, answer, inquiry) : NULL;
+        const bool is_ok = run && split_retry_has_succeeded(ingest, &answer->history, run);
+        item->split = is_ok ? SPLIT_SUCCEEDED : SPLIT_UNCHECKED;
+        return is_ok || (item->asks_fleet && item->ended_ms) ? INQUIRY_ASK : INQUIRY_WAIT;
+    }
+    item->is_waiting = true;
+    item->asks_fleet = false;
+    const bool is_settled = item->is_done || (job && settle(ingest, answer, job, inquiry));
+    return item->split == SPLIT_CHECKING ? INQUIRY_ASK : is_settled ? INQUIRY_SETTLED : INQUIRY_WAIT;
+}
+
+const struct inquiry_rule SUMMARY_RULE = {ask, judge, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN,
+                                          .wait_max_ms = RECHECK_MS_MAX};
+
+// --- runs that had no room in memory ---
+
+static enum inquiry_next_step ask_page(struct ingest *ingest, struct inquiry *inquiry,
+                                       struct inquiry_query *query)
+{
+    struct summaries_search *search = inquiry->detail;
+    if (!summaries_has_room(ingest->self, inquiry->subject.job))
+        return INQUIRY_WAIT;
+    if (!search->until_ms)
+        *search = (struct summaries_search){.since_ms = search->next_since_ms};
+    inquiry->page_ms = search->until_ms;
+    *query = (struct inquiry_query){inquiry_page(inquiry, inquiry->subject.job, ingest->self->wall_ms),
+                                    QUERY_LOCAL};
+    query->filter.since_ms = search->since_ms;
+    return search->since_ms ? INQUIRY_ASK : INQUIRY_SETTLED;
+}
+
+static enum inquiry_next_step judge_page(struct ingest *ingest, struct inquiry *inquiry,
+                                         struct answer *answer)
+{
+    struct summaries_search *search = inquiry->detail;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *task = &answer->history.items[i];
+        if (run_target_of(&task->key.target) != RUN_ANY_NODE && !attempts_is_provisional(task->reason))
+            summaries_open(ingest->self, attempts_occurrence(task->job, task->incarnation, &task->key));
+    }
+    search->until_ms = inquiry_turn_page(inquiry, &answer->history) ? inquiry->page_ms : 0;
+    return INQUIRY_ASK;
+}
+
+const struct inquiry_rule SUMMARY_SEARCH_RULE = {
+    ask_page, judge_page, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN, .wait_max_ms = RECHECK_MS_MIN};

@@ -1,0 +1,245 @@
+// unstarted_runs.c - records the expired events and run requests that no owner is responsible for.
+//
+// That is the case if all nodes of a job that runs on every node were offline, or if an edit has added or
+// removed `--spread all` after a run request (job/run_version.h). The job's first replica then has a skip
+// record written for each such cause that has none (unrecorded_causes.c). A request that names its nodes
+// gets a record for each task instead, because the other nodes owe nothing.
+//
+// A cause that expired while this node was offline may be known nowhere else, whatever the kind of job. So
+// every node asks about those when it returns.
+
+#include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/event.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/blackout_state.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_record.h"
+#include "node/core/jobs/job/run_version.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/reconcile/inquiry_rule.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
+#include "node/core/scheduling/triggers/event_trigger.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    LATE_MS =
+        120 * 1000, // a cause that is examined this long after its expiry has been dropped by other nodes
+    TURN_MS = 10,   // per peer and query; all returning peers together send 100 queries a second
+};
+
+struct pass {
+    struct ingest *ingest;
+    int64_t since_ms, until_ms; // the span of wall time whose expiries are examined
+    uint64_t turn_ms;           // delay of the next query that this node cannot answer itself
+};
+
+struct expired {
+    struct attempts_key key;
+    int64_t at_ms, expires_ms; // wall times of the event or request
+    bool is_overtaken;         // by an edit of the placement
+};
+
+static bool is_in_pass(const struct pass *pass, const struct event_set_item *event)
+{
+    return pass->since_ms < event->expires_ms && event->expires_ms <= pass->until_ms;
+}
+
+// Returns true if any event has expired within the pass. Most passes end with this test.
+static bool has_expiries(const struct pass *pass)
+{
+    const struct self *self = pass->ingest->self;
+    for (size_t i = 0; i < self->events.count; i++)
+        if (is_in_pass(pass, self->events.items[i]))
+            return true;
+    return false;
+}
+
+// Returns true if this node did not see the wall time `expires_ms` pass.
+static bool is_unseen(const struct ingest *ingest, int64_t expires_ms)
+{
+    return expires_ms < ingest->self->wall_ms - LATE_MS ||
+           inquiry_was_offline(ingest, &ingest->self->id, expires_ms);
+}
+
+static struct inquiry_cause describe(const struct ingest *ingest, const struct job *job,
+                                     const struct expired *cause)
+{
+    return (struct inquiry_cause){.root = cause_root(ingest->sources, job, &cause->key),
+                                  .at_ms = cause->at_ms,
+                                  .since_ms = cause->at_ms,
+                                  .expires_ms = cause->expires_ms,
+                                  .status = LEDGER_MISSED,
+                                  .condition = INQUIRY_IF_NOWHERE,
+                                  .origin = is_unseen(ingest, cause->expires_ms) ? INQUIRY_UNSEEN
+                                                                                 : INQUIRY_EXPIRED};
+}
+
+// Returns the delay of an inquiry. After an outage, edits and records have yet to arrive.
+static uint64_t take_turn(struct pass *pass, const struct job *job, const struct inquiry_cause *cause)
+{
+    if (cause->origin != INQUIRY_UNSEEN)
+        return 0;
+    if (job->evidence.replica_ms)
+        return EVIDENCE_SYNC_MS;
+    pass->turn_ms += TURN_MS * gossip_members(pass->ingest->fleet->gossip)->count;
+    return EVIDENCE_SYNC_MS + pass->turn_ms;
+}
+
+static void inquire(struct pass *pass, const struct job *job, const struct expired *expired)
+{
+    struct ingest *ingest = pass->ingest;
+    const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
+    struct inquiry_cause cause = describe(ingest, job, expired);
+    if (attempts_is_handled(&job->attempts, &expired->key))
+        return;
+    if (fleet_is_worker(ingest->fleet, &ingest->self->id))
+        cause.condition = INQUIRY_IF_NOT_HERE;
+    inquiry_open_cause(ingest->self, &run, &cause,
+                       expired->is_overtaken ? REASON_CONST(VERSION_UNUSABLE)
+                                             : REASON_CONST(EXPIRED_WHILE_OFFLINE),
+                       take_turn(pass, job, &cause));
+}
+
+// Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.
+static bool is_recorder(const struct ingest *ingest, const struct owner_rank *rank)
+{
+    for (size_t i = 0; i < rank->count; i++) {
+        const struct directory_node *node = directory_find(&ingest->self->directory, &rank->nodes[i]);
+        if (!node || !fleet_is_old_peer(ingest->fleet, node))
+            return node_id_equal(&rank->nodes[i], &ingest->self->id);
+    }
+    return false;
+}
+
+// Opens the inquiries for which this peer is responsible. If all nodes of a per-node job were offline, they
+// are not ranked, because one that has just returned lacks the cause.
+static void examine(struct pass *pass, const struct job *job, struct expired cause)
+{
+    const struct ingest *ingest = pass->ingest;
+    AUTO_FREE struct node_id *absent = NULL;
+    size_t count = 0, capacity = 0;
+    struct owner_rank rank = {0};
+    const bool is_late = is_unseen(ingest, cause.expires_ms);
+    const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
+    for (const struct directory_node *node = NULL;
+         !is_late && job->spec.is_per_node && (node = jobs_next_node(ingest->jobs, job, node));) {
+        if (!inquiry_was_offline(ingest, &node->id, cause.expires_ms)) {
+            count = 0;
+            break;
+        }
+        *APPEND(absent, count, capacity) = node->id;
+    }
+    if (!is_late)
+        owner_rank(ingest->jobs, job, absent, count, &rank);
+    if (!is_late && !is_recorder(ingest, &rank))
+        return;
+    cause.is_overtaken &= !count; // the outage is the better explanation
+    if (is_late || count || !is_shared)
+        inquire(pass, job, &cause);
+}
+
+// Examines the tasks that the request's nodes cannot record themselves.
+static void examine_tasks(struct pass *pass, const struct job *job, const struct run_request *request,
+                          struct expired task)
+{
+    for (size_t i = 0; i < request->target_count; i++) {
+        task.key.target = request->targets[i];
+        task.is_overtaken = !jobs_runs_on(pass->ingest->jobs, job, &task.key.target);
+        if (task.is_overtaken || inquiry_was_offline(pass->ingest, &task.key.target, task.expires_ms))
+            examine(pass, job, task);
+    }
+}
+
+static void examine_request(struct pass *pass, const struct table_run_request *row)
+{
+    const struct ingest *ingest = pass->ingest;
+    const struct run_request *request = &row->body;
+    char name[NAME_JOB_SIZE];
+    recovery_request_job(request, name);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, name, request->incarnation);
+    if (!job || !job->row || request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row))
+        return;
+    JOBS_WORK_ON(ingest->jobs, job);
+    const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
+                                  MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
+                                  request->not_after_ms,
+                                  run_version_is_overtaken(ingest->jobs, job, request)};
+    if (transient_is_job(name) && is_unseen(ingest, cause.expires_ms)) // `status` lists it without a record
+        return;
+    if (!cause.is_overtaken && job->spec.is_per_node && request->target_count && !transient_is_job(name))
+        examine_tasks(pass, job, request, cause);
+    else if (cause.is_overtaken || job->spec.is_per_node)
+        examine(pass, job, cause);
+}
+
+static bool is_due(const struct ingest *ingest, const struct job *job, uint16_t index,
+                   const struct event_set_item *event)
+{
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
+    const struct definition_trigger *trigger = trigger_by_number(definition, index);
+    return trigger->kind == DEFINITION_EVENT && event->stamp > jobs_since(job, index) &&
+           event_trigger_matches(ingest->self, definition, trigger, event) &&
+           !blackout_reason(job, index, stamp_wall_ms(event->stamp)) &&
+           !event_trigger_is_debounced(ingest->jobs, job, index, event, 0);
+}
+
+// Examines this node's own task, which is all that a worker can record.
+static void examine_own(struct pass *pass, const struct job *job, struct expired cause)
+{
+    const struct ingest *ingest = pass->ingest;
+    const int64_t since_ms = MAX_OF(cause_earliest_ms(ingest->jobs, job),
+                                    stamp_wall_ms(jobs_definition(ingest->jobs, job)->nodes_since));
+    cause.key.target = jobs_target(ingest->jobs, job);
+    if (is_unseen(ingest, cause.expires_ms) && jobs_may_own(ingest->jobs, job, &ingest->self->id) &&
+        cause.at_ms >= since_ms)
+        inquire(pass, job, &cause);
+}
+
+static void examine_events(struct pass *pass, const struct job *job, bool is_worker)
+{
+    const struct ingest *ingest = pass->ingest;
+    for (size_t i = 0; job->row && job->spec.has_event_trigger && i < ingest->self->events.count; i++) {
+        const struct event_set_item *event = ingest->self->events.items[i];
+        if (!is_in_pass(pass, event) || !(job->spec.is_per_node || is_unseen(ingest, event->expires_ms)))
+            continue;
+        struct expired cause = {
+            {.cause = event->id.hash}, stamp_wall_ms(event->stamp), event->expires_ms, false};
+        for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
+            cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
+            if (!is_due(ingest, job, cause.key.trigger, event))
+                continue;
+            const struct ledger_occurrence run = jobs_occurrence(job, &cause.key);
+            run_record_on_expiry(ingest->self, job, &run,
+                                 is_unseen(ingest, event->expires_ms) ? EVIDENCE_SYNC_MS : 0);
+            if (!is_worker)
+                examine(pass, job, cause);
+            if (is_worker || job->spec.is_per_node)
+                examine_own(pass, job, cause);
+        }
+    }
+}
+
+void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms)
+{
+    struct pass pass = {ingest, since_ms, until_ms, 0};
+    const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id);
+    for (const struct table_run_request *row = NULL;
+         !is_worker && (row = table_next_expiring(&ingest->self->table, since_ms, until_ms, row));)
+        examine_request(&pass, row);
+    if (has_expiries(&pass))
+        JOBS_FOR_EACH (i, ingest->jobs)
+            examine_events(&pass, ingest->jobs->items[i], is_worker);
+}

@@ -1,0 +1,316 @@
+#include "node/core/requests/runs/run_tally.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "crdt/table_job_merge.h"
+#include "node/calendar/due_times.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/local_cause.h"
+#include "node/core/jobs/causes/targeted_chain.h"
+#include "node/core/jobs/job/executor_placement.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/worker_scope.h"
+#include "node/core/jobs/job/zone_agreement.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/query/history_query.h"
+#include "node/core/requests/query/peer_query.h"
+#include "node/core/scheduling/scheduler/misfire_catch_up.h"
+#include "node/ledger/history_node_runs.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_kind.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
+
+#include <string.h>
+
+enum {
+    // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended
+    GRACE_MS = 15 * 1000,
+    DEFAULT_WINDOW_MS = 3600 * 1000,
+    // Time in which the job's owner would start a retry of a run that an expelled node left unfinished
+    ABANDONED_MS = 60 * 1000,
+};
+
+// Returns the row's job if it still runs on every node, otherwise NULL.
+static const struct job *find_job(const struct ingest *ingest, const struct history_item *row)
+{
+    const struct job *job = jobs_find_incarnation(ingest->jobs, row->job, row->incarnation);
+    return job && job->row && job->spec.is_per_node ? job : NULL;
+}
+
+const struct due *tally_find_trigger(const void *context, const struct history_item *due)
+{
+    const struct job *job =
+        jobs_find_incarnation(((const struct ingest *)context)->jobs, due->job, due->incarnation);
+    const struct trigger_state *state =
+        job ? jobs_find_trigger(job, due->key.schedule_version, due->key.trigger) : NULL;
+    return state ? state->compiled : NULL;
+}
+
+// Returns false if a history entry contradicts its job: it is for one specific node although the job runs
+// once per fleet, or the reverse. Only a malicious node writes such entries. They never get a result
+// (ingest/ledger_apply.c), and would be displayed as a run with several tasks.
+static bool is_plausible(const void *ingest, const struct history_item *due)
+{
+    const struct job *job =
+        jobs_find_incarnation(((const struct ingest *)ingest)->jobs, due->job, due->incarnation);
+    if (!job || !jobs_find_trigger(job, due->key.schedule_version, due->key.trigger))
+        return true;
+    bool is_for_any = run_target_of(&due->key.target) == RUN_ANY_NODE || jobs_is_task(job, &due->key.target);
+    return due->is_derived || run_kind_of_key(&due->key) != RUN_CALENDAR ||
+           job->spec.is_per_node != is_for_any;
+}
+
+void tally_split(const struct ingest *ingest, struct history *history)
+{
+    history_keep(history, is_plausible, ingest);
+    history_split(history, tally_find_trigger, ingest);
+}
+
+void tally_clip(const struct ingest *ingest, struct history *history, int64_t after_ms, int64_t until_ms)
+{
+    tally_split(ingest, history);
+    history_clip(history, tally_find_trigger, ingest, after_ms, until_ms);
+}
+
+struct firing {
+    int64_t at_ms;       // wall time of the due time, event or request
+    int64_t deadline_ms; // wall time after which a node that has not started its task never will
+    enum {
+        ON_ONE_NODE,         // like a boot or a file change
+        ON_ALL_UNLESS_PACED, // each node throttles and debounces the events that it sees
+        ON_ALL_NODES,
+    } scope;
+};
+
+static struct firing firing_of(const struct ingest *ingest, const struct history_item *row)
+{
+    const struct job *job = find_job(ingest, row);
+    const struct attempts_key *key = &row->key;
+    const int64_t at_ms = history_time_ms(row);
+    const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, ON_ONE_NODE};
+    if (!job)
+        return separate;
+    if (key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL) {
+        const struct table_run_request *request = jobs_find_request(ingest->jobs, &key->cause);
+        if (request)
+            return (struct firing){stamp_wall_ms(request->body.stamp), request->body.not_after_ms + GRACE_MS,
+                                   ON_ALL_NODES};
+        // The request is deleted a day after it expires. The root still tells whether it was for all nodes.
+        return (struct firing){at_ms, separate.deadline_ms, key->due_ms ? ON_ONE_NODE : ON_ALL_NODES};
+    }
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, ingest->jobs, job, key);
+    if (!trigger || version.definition->spread != DEFINITION_SPREAD_ALL)
+        return separate;
+    // No task starts after its trigger was removed.
+    const bool is_current = run_version_is_of_schedule(job, key);
+    const int64_t closed_ms = is_current ? INT64_MAX : stamp_wall_ms(job->spec.since) + GRACE_MS;
+    if (!is_current && key->due_ms)
+        return (struct firing){at_ms, closed_ms, due_has_calendar(trigger) ? ON_ALL_NODES : ON_ONE_NODE};
+    // A time that is not due comes from a concurrent edit that has lost, so no further node will run it
+    const struct due *calendar = is_current ? job->triggers[key->trigger].compiled : NULL;
+    if (key->due_ms && !(calendar && due_is(calendar, key->due_ms)))
+        return separate;
+    const int64_t latest_ms = is_current ? misfire_latest_ms(ingest->schedule, job, key) : INT64_MAX;
+    if (latest_ms != INT64_MAX)
+        return (struct firing){at_ms, latest_ms, ON_ALL_NODES};
+    const struct event_set_item *event = event_set_find(&ingest->self->events, &key->cause);
+    // An event that this node lacks has expired, or has yet to arrive. The root has its time.
+    if (trigger->kind == DEFINITION_EVENT)
+        return (struct firing){event               ? stamp_wall_ms(event->stamp)
+                               : row->root.time_ms ? row->root.time_ms
+                                                   : at_ms,
+                               MIN_OF(event ? event->expires_ms : separate.deadline_ms, closed_ms),
+                               trigger->throttle_ms || trigger->quiet_ms ? ON_ALL_UNLESS_PACED
+                                                                         : ON_ALL_NODES};
+    // A job that waits for a failure starts only on the nodes where that happened.
+    return (struct firing){
+        at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
+        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK ? ON_ALL_NODES
+                                                                                           : ON_ONE_NODE};
+}
+
+int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)
+{
+    const struct job *job = find_job(ingest, run);
+    const int64_t deadline_ms = firing_of(ingest, run).deadline_ms;
+    if (!run->deadline_ms)
+        return deadline_ms;
+    if (!job) // no further task starts
+        return 0;
+    return run_version_is_of_schedule(job, &run->key) ? run->deadline_ms
+                                                      : MIN_OF(run->deadline_ms, deadline_ms);
+}
+
+enum ledger_status tally_absent_status(const struct ingest *ingest, const struct history_item *task)
+{
+    const struct table_job *row = jobs_row(ingest->jobs, task->job);
+    if (row && table_job_deleted_ms(row, task->incarnation) < task->deadline_ms)
+        return LEDGER_CANCELLED;
+    return task->is_excused ? LEDGER_SKIPPED : LEDGER_MISSED;
+}
+
+bool tally_is_paced(const struct ingest *ingest, const struct history_item *run)
+{
+    return firing_of(ingest, run).scope == ON_ALL_UNLESS_PACED;
+}
+
+struct grouping {
+    const struct ingest *ingest;
+    int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
+    bool is_own_only;    // no task is expected of other nodes
+    bool expects_paced;
+    const struct answer *answer; // that has the rows, or NULL
+};
+
+// Returns true if the run is known to have succeeded, even if it lacks tasks (reconcile/split_retry.h).
+static bool has_ok_summary(const struct answer *answer, const struct history_item *run)
+{
+    const struct ledger_occurrence of = attempts_occurrence(run->job, run->incarnation, &run->key);
+    for (size_t i = 0; answer && i < answer->summary_count; i++) {
+        const struct answer_summary *found = &answer->summaries[i];
+        if (found->status == LEDGER_OK &&
+            attempts_series_overlap(&found->run, found->run.due_ms, &of, of.due_ms))
+            return true;
+    }
+    return false;
+}
+
+static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
+{
+    const struct grouping *grouping = context;
+    const struct ingest *ingest = grouping->ingest;
+    const struct firing firing = firing_of(ingest, run);
+    const bool is_shared = firing.scope >= (grouping->expects_paced ? ON_ALL_UNLESS_PACED : ON_ALL_NODES);
+    const struct job *job = is_shared ? find_job(ingest, run) : NULL;
+    struct node_id *ids = NULL;
+    size_t capacity = 0;
+    *ret_count = 0;
+    if (!job || firing.at_ms <= grouping->complete_ms)
+        return NULL;
+    const struct table_run_request *targeted = jobs_find_request(ingest->jobs, &run->root.request);
+    if (ledger_root_is_targeted(&run->root) && !targeted) // the request, which names the nodes, has expired
+        return NULL;
+    if (targeted && run_request_is_retry(&targeted->body) && has_ok_summary(grouping->answer, run))
+        return NULL;
+    struct jobs_reach reach = jobs_reach_of(ingest->jobs, job);
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
+    CLEANUP(run_version_deinit) struct run_version selecting = {0};
+    if (firing.at_ms < stamp_wall_ms(definition->nodes_since)) {
+        if (!run_version_init_at(&selecting, ingest->jobs, job, firing.at_ms) ||
+            selecting.definition->spread != DEFINITION_SPREAD_ALL ||
+            firing.at_ms < stamp_wall_ms(selecting.definition->nodes_since))
+            return NULL;
+        reach.definition = definition = selecting.definition;
+    }
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger =
+        run_version_init_trigger(&version, ingest->jobs, job, &run->key);
+    const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
+
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
+        if (jobs_reaches(&reach, node) &&
+            (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
+            !(may_be_local && local_cause_find_origin(ingest->jobs, job, trigger, &node->id)) &&
+            fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
+            !fleet_is_obsolete(ingest->fleet, node) && directory_node_joined_ms(node) <= firing.at_ms &&
+            directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
+            placement_allows(ingest->jobs, &run->key, &node->id) &&
+            (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
+             targeted_chain_includes(ingest->jobs, &run->root, job,
+                                     run_version_is_of_schedule(job, &run->key) ? trigger : NULL, &node->id)))
+            *APPEND(ids, *ret_count, capacity) = node->id;
+    return ids;
+}
+
+struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
+                                    size_t *ret_count)
+{
+    return find_expected(&(struct grouping){ingest, .expects_paced = true}, run, ret_count);
+}
+
+static bool is_per_node(const void *context, const struct history_item *row)
+{
+    const struct jobs *jobs = ((const struct grouping *)context)->ingest->jobs;
+    const struct job *job = jobs_find(jobs, row->job);
+    if (!jobs_is_task(job, &row->key.target))
+        return true;
+    CLEANUP(run_version_deinit) struct run_version version = {0}; // the job may have become a rollout since
+    return job && job->row && run_version_init_at(&version, jobs, job, history_time_ms(row)) &&
+           version.definition->spread == DEFINITION_SPREAD_ALL;
+}
+
+static const struct due *find_trigger(const void *context, const struct history_item *row)
+{
+    const struct ingest *ingest = ((const struct grouping *)context)->ingest;
+    return find_job(ingest, row) ? tally_find_trigger(ingest, row) : NULL;
+}
+
+void tally_group(const struct ingest *ingest, const struct answer *answer, struct history *history,
+                 const struct history_item *wanted)
+{
+    // A client that asks for this node's records alone learns nothing about the tasks of the others.
+    const struct grouping grouping = {
+        ingest, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
+        !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id), .answer = answer};
+    history_group_nodes(history,
+                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted,
+                                                grouping.is_own_only ? INT64_MAX : grouping.complete_ms,
+                                                ingest->self->wall_ms});
+}
+
+// Returns true if the row's unfinished attempt will never get a result, because its node was expelled.
+static bool is_abandoned(const struct ingest *ingest, const struct history_item *row)
+{
+    const struct history_run *run = history_deciding_run(row);
+    return run && run->status == LEDGER_OPEN && !run->is_live &&
+           fleet_is_expelled(ingest->fleet, &run->executor) &&
+           ingest->self->wall_ms - history_time_ms(row) > ABANDONED_MS;
+}
+
+// Returns true if the node is one of many workers and has just returned, so that its records may be on their
+// way.
+static bool may_deliver(const struct ingest *ingest, const struct node_id *node)
+{
+    return fleet_is_attached(ingest->fleet, node) && evidence_is_delivering(ingest->jobs, node) &&
+           worker_are_many(ingest->jobs, NULL);
+}
+
+struct run_task tally_task(const struct ingest *ingest, const struct history_item *row)
+{
+    const struct job *job = jobs_find(ingest->jobs, row->job);
+    const struct definition *definition = job ? jobs_definition(ingest->jobs, job) : NULL;
+    struct run_task task = run_task_of_history(definition, row, ingest->self->wall_ms);
+    const struct node_id *node = &row->key.target;
+    if (task.status == LEDGER_OPEN && is_abandoned(ingest, row))
+        return (struct run_task){.status = LEDGER_LOST};
+    if (task.status != LEDGER_OPEN || run_target_of(node) == RUN_ANY_NODE || jobs_is_task(job, node))
+        return task;
+    task.is_offline = fleet_is_offline(ingest->fleet, node);
+    if (fleet_is_expelled(ingest->fleet, node))
+        task.status = LEDGER_LOST;
+    else if (row->is_derived && !task.is_offline && ingest->self->wall_ms > tally_deadline_ms(ingest, row) &&
+             !may_deliver(ingest, node))
+        task.status = tally_absent_status(ingest, row);
+    return task;
+}
+
+struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run)
+{
+    struct run_outcome outcome = {0};
+    if (!run->task_count)
+        run_outcome_add(&outcome, tally_task(ingest, run));
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (task->run_count ||
+            reason_code(task->reason) != REASON_REQUESTED_NODES_UNKNOWN) // else none may be owed
+            run_outcome_add(&outcome, tally_task(ingest, task));
+    return outcome;
+}

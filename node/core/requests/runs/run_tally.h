@@ -1,0 +1,35 @@
+// run_tally.h - groups a history into runs, and says whether and how each has ended.
+#ifndef NODE_CORE_REQUESTS_RUNS_RUN_TALLY_H
+#define NODE_CORE_REQUESTS_RUNS_RUN_TALLY_H
+
+#include "node/ledger/history_rows.h"
+#include "node/ledger/run_outcome.h"
+
+struct answer;
+struct ingest;
+
+// Splits overlapping ranges of due times, so that each due time appears once.
+void tally_split(const struct ingest *ingest, struct history *history);
+// api_run_rows.c
+// Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
+const struct due *tally_find_trigger(const void *ingest, const struct history_item *due);
+// Like tally_split(), but also drops entries whose due time is outside (`after_ms`, `until_ms`].
+void tally_clip(const struct ingest *ingest, struct history *history, int64_t after_ms, int64_t until_ms);
+// Groups the rows of per-node jobs into runs (ledger/history_node_runs.h) and sorts the history.
+void tally_group(const struct ingest *ingest, const struct answer *answer, struct history *history,
+                 const struct history_item *wanted);
+// Returns the nodes that owe a task in a run on every node, unless a throttle or a quiet period excuses them.
+// The caller frees the array.
+struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
+                                    size_t *ret_count);
+// Fold the attempts of one row, and the tasks of one run, of a sorted history.
+struct run_task tally_task(const struct ingest *ingest, const struct history_item *row);
+struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run);
+// Returns the wall time after which a node that has not started its task of a per-node run never will.
+int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run);
+// Returns true if each node throttles or debounces the event of the run by itself.
+bool tally_is_paced(const struct ingest *ingest, const struct history_item *run);
+// Returns the outcome that a task without any row has after its deadline.
+enum ledger_status tally_absent_status(const struct ingest *ingest, const struct history_item *task);
+
+#endif

@@ -1,0 +1,106 @@
+#include "node/core/scheduling/scheduler/condition_wait.h"
+
+#include "node/calendar/due_times.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/event_log.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/start_time_jitter.h"
+#include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/scheduler/schedule.h"
+#include "proto/reason/reason.h"
+#include <string.h>
+
+// Returns the wall time from which the attempt's wait for its start conditions is measured. For a backfill
+// run, time spent waiting for earlier backfill runs does not count.
+int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    if (pending->progress.hold)
+        return pending->progress.ready_ms;
+    return run_kind_of_key(&pending->key) == RUN_BACKFILL ? schedule->self->wall_ms : pending->start_ms;
+}
+
+// Returns the trigger's next due time, at which this attempt stops waiting for its start conditions so that
+// attempts do not pile up. Returns INT64_MAX if no later due time ends the wait.
+static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
+    struct attempts_key next = run->key;
+    bool is_of_calendar = run_kind_of_key(&next) == RUN_CALENDAR &&
+                          jobs_find_trigger(job, next.schedule_version, next.trigger) &&
+                          job->triggers[next.trigger].compiled;
+    if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
+        !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
+        return INT64_MAX;
+    int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
+    // The next due time ends the wait only if it comes after this attempt became ready. For a catch-up run it
+    // may have passed before that.
+    return next_ms > run->progress.ready_ms ? next_ms : INT64_MAX;
+}
+
+static size_t count_held(const struct job *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->pending.count; i++)
+        count += job->pending.items[i].progress.hold != ATTEMPT_HOLD_NONE;
+    return count;
+}
+
+static uint64_t round_to_seconds(int64_t span_ms)
+{
+    return (uint64_t)MAX_OF(span_ms + 500, 0) / 1000 * 1000;
+}
+
+static void skip(struct schedule *schedule, struct job *job, const struct run *run, const char *reading,
+                 const char *note)
+{
+    struct reason reason = {0};
+    reason_append(&reason, reading);
+    if (run->progress.hold)
+        reason_append(&reason, reason_make(REASON_WAITED,
+                                           round_to_seconds(schedule->self->wall_ms - run->progress.ready_ms))
+                                   .packed);
+    reason_append(&reason, note);
+    schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
+}
+
+static void schedule_recheck(const struct schedule *schedule, struct job *job, const struct run *run,
+                             int64_t until_ms)
+{
+    int64_t wall_ms = schedule->self->wall_ms;
+    int64_t pause_ms =
+        MIN_OF(MAX_OF((wall_ms - run->progress.ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
+    const struct jobs_pending pending =
+        runs_hold(schedule->runs, job, run, ATTEMPT_HOLD_CONDITION, MIN_OF(wall_ms + pause_ms, until_ms));
+    jobs_add_pending(job, &pending);
+}
+
+void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading)
+{
+    assert(job->row && owner_state_may_start(job));
+    int64_t wall_ms = schedule->self->wall_ms;
+    int64_t limit_ms = run->progress.ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);
+    if (wall_ms >= until_ms) {
+        skip(schedule, job, run, reading, wall_ms < limit_ms ? REASON_CONST(SUPERSEDED) : "");
+    } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
+        skip(schedule, job, run, reading, REASON_CONST(TOO_MANY_WAITING));
+    } else {
+        if (!run->progress.hold)
+            event_log_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
+                          round_to_seconds(until_ms - wall_ms), reading);
+        schedule_recheck(schedule, job, run, until_ms);
+    }
+}
+
+int64_t condition_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
+{
+    for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        if (run->share_wait_ms && schedule->self->wall_ms - run->share_wait_ms >= CONDITION_LATE_MS &&
+            attempt_is_starting(&run->progress) && strcmp(run->job, job->name) == 0) {
+            *ret = share_explain_key(&SHARE_CONDITIONS, &schedule->self->authority, &job->spec.signer);
+            return run->share_wait_ms;
+        }
+    }
+    return 0;
+}

@@ -1,0 +1,21 @@
+// launch_request.h - asks the runner to start a run.
+//
+// START names the definition and the due time, never a command; the runner verifies it against signed
+// records. The outcome arrives as frames (run_events.h).
+#ifndef NODE_CORE_SCHEDULING_SCHEDULER_LAUNCH_REQUEST_H
+#define NODE_CORE_SCHEDULING_SCHEDULER_LAUNCH_REQUEST_H
+
+struct job;
+struct jobs_pending;
+struct run;
+struct schedule;
+
+// Creates a run for a claimed attempt and sends the runner a START frame for it. Returns the run, or NULL if
+// this node already has a run with that id.
+struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Sends START again, with the current contents of run->start.
+void launch_resend(struct schedule *schedule, struct run *run);
+// Sends the job's definition to the runner, unless one was sent before.
+void launch_send_definition(struct schedule *schedule, struct job *job);
+
+#endif

@@ -1,0 +1,142 @@
+#include "node/core/scheduling/triggers/backfill.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/due_times.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_version.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
+#include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/triggers/unclaimed_request.h"
+#include "node/ledger/attempt_table.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_kind.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
+#include "proto/record/change_records.h"
+
+struct backfill {
+    struct schedule *schedule;
+    struct job *job;
+    const struct run_request *request;
+    struct attempts_key key; // of the due time at hand
+    int64_t until_ms;
+    struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
+    struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for those without a calendar
+};
+
+static void backfill_deinit(struct backfill *backfill)
+{
+    for (size_t i = 0; i < COUNT_OF(backfill->triggers); i++)
+        due_free(backfill->triggers[i]);
+}
+
+// Compiles the schedule that `backfill->key` belongs to, and returns its number of due times in the range.
+// The zone rules of other nodes are known for the present only, so a backfill goes by our own.
+static uint64_t compile(struct backfill *backfill)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const char *problem;
+    uint64_t count = 0;
+    int64_t last_ms;
+    if (backfill->until_ms < backfill->request->from_ms ||
+        !run_version_init_trigger(&version, backfill->schedule->jobs, backfill->job, &backfill->key))
+        return 0;
+    const struct definition *definition = version.definition;
+    const struct zone *zone = due_needs_zone(definition)
+                                  ? zones_find(backfill->schedule->self, definition->zone, &problem)
+                                  : zone_utc();
+    for (size_t i = 0; zone && i < definition->trigger_count; i++) {
+        backfill->ids[i] = trigger_id_at(definition, i);
+        if (backfill->ids[i].since <= backfill->request->stamp &&
+            !due_open(definition, i, zone, &backfill->triggers[i], &(struct trigger_error){0}))
+            count += trigger_count_between(due_trigger(backfill->triggers[i]), backfill->request->from_ms - 1,
+                                           backfill->until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
+    }
+    return count;
+}
+
+static void settle_due(const struct backfill *backfill, bool may_claim)
+{
+    struct schedule *schedule = backfill->schedule;
+    if (attempts_find(&backfill->job->attempts, &backfill->key))
+        return;
+    if (may_claim && run_version_find(schedule->jobs, backfill->job, &backfill->key, 1, NULL))
+        schedule_attempt(schedule, backfill->job,
+                         &(struct jobs_pending){.key = backfill->key,
+                                                .attempt = 1,
+                                                .cause = FRAME_BACKFILL,
+                                                .start_ms = schedule->self->wall_ms});
+    else
+        unclaimed_request_inquire(schedule, backfill->job, &backfill->key, backfill->request);
+}
+
+// Claims the request's due times that have no record, under the schedule of `key`. Returns false if that
+// schedule has none in the range, or too many.
+static bool settle(struct schedule *schedule, struct job *job, const struct run_request *request,
+                   struct attempts_key key, bool may_claim)
+{
+    CLEANUP(backfill_deinit)
+    struct backfill backfill = {schedule, job, request, key,
+                                .until_ms = MIN_OF(request->until_ms, schedule->self->wall_ms)};
+    const uint64_t count = compile(&backfill);
+    if (!count || count > BACKFILL_COUNT_MAX)
+        return false;
+    for (size_t i = 0; i < COUNT_OF(backfill.triggers); i++) {
+        backfill.key.trigger = backfill.ids[i].number;
+        backfill.key.schedule_version = backfill.ids[i].schedule_version;
+        backfill.key.due_ms = request->from_ms - 1;
+        while (backfill.triggers[i] &&
+               trigger_next(due_trigger(backfill.triggers[i]), backfill.key.due_ms, &backfill.key.due_ms) &&
+               backfill.key.due_ms <= backfill.until_ms)
+            settle_due(&backfill, may_claim);
+    }
+    schedule_job(schedule, job);
+    return true;
+}
+
+bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
+                    const struct run_request *request)
+{
+    struct attempts_key key = {
+        .target = jobs_target(schedule->jobs, job), .due_ms = request->from_ms, .cause = *id};
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].compiled && job->triggers[i].schedule_version > key.schedule_version) {
+            key.schedule_version = job->triggers[i].schedule_version;
+            key.trigger = i;
+        }
+    return settle(schedule, job, request, key, true);
+}
+
+void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
+                       const struct run_request *request)
+{
+    const bool may_claim = schedule->self->wall_ms <= request->not_after_ms &&
+                           schedule_can_claim(schedule, job) &&
+                           stamp_wall_ms(request->stamp) >= evidence_horizon_ms(schedule->jobs, job) &&
+                           !recovery_cancels_cause(schedule, job, request->stamp);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        struct attempts_key key = job->attempts.items[i].key;
+        if (run_kind_of_key(&key) != RUN_BACKFILL || !hash_equal(&key.cause, id))
+            continue;
+        key.target = jobs_target(schedule->jobs, job);
+        (void)settle(schedule, job, request, key, may_claim);
+        return;
+    }
+}
+
+void backfill_record_overtaken(struct schedule *schedule, struct job *job, const struct hash *id)
+{
+    const struct attempts_key whole = {
+        .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
+    bool is_unfinished = false;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *day = &job->attempts.items[i];
+        if (run_kind_of_key(&day->key) == RUN_BACKFILL && hash_equal(&day->key.cause, id))
+            is_unfinished |= run_status_so_far(day) == LEDGER_OPEN || run_status_so_far(day) == LEDGER_MISSED;
+    }
+    if (is_unfinished && schedule_can_claim(schedule, job) && !attempts_is_known(&job->attempts, &whole))
+        schedule_close(schedule, job, &whole, LEDGER_MISSED, REASON_CONST(BACKFILL_OVERTAKEN));
+}

@@ -1,0 +1,39 @@
+// backfill.h - backfill: runs every due time in a past range, one after another, on an operator's request.
+//
+// A backfill occurrence has a trigger, a due time and a cause, which is the request's record id. A regular
+// due time has no cause and a manual run has no due time, so the original outcome is untouched and each
+// request creates new occurrences. The owner claims them all when it accepts the request; from then on they
+// are ordinary pending attempts, also for a new owner. They run one at a time and yield to all other runs of
+// the job. The schedule's start and end dates are ignored, so times before the job was created can be
+// backfilled. The runner recomputes each due time and checks that it lies in the signed range.
+#ifndef NODE_CORE_SCHEDULING_TRIGGERS_BACKFILL_H
+#define NODE_CORE_SCHEDULING_TRIGGERS_BACKFILL_H
+
+#include "proto/base/base.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct hash;
+struct job;
+struct run_request;
+struct schedule;
+
+enum {
+    BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
+};
+
+// Claims all due times of the request with the record id `id`. This node must own the job. Returns false if
+// the job's schedule is not the one that the request was made for: it is newer, or has no due time in the
+// range or too many.
+bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
+                    const struct run_request *request) WARN_UNUSED;
+// Sees to the rest of a backfill that has begun. Its claims take several records, of which an owner that dies
+// may pass on only the first. The others are claimed under the same schedule, or else recorded as missed.
+void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
+                       const struct run_request *request);
+// Records an unfinished backfill as missed after an edit has overtaken its request (job/run_version.h). One
+// record stands for the whole request, because its schedule may be gone, and with it the list of due times.
+void backfill_record_overtaken(struct schedule *schedule, struct job *job, const struct hash *id);
+
+#endif

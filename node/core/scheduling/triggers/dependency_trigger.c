@@ -1,0 +1,364 @@
+#include "node/core/scheduling/triggers/dependency_trigger.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/causes/retried_task.h"
+#include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/targeted_chain.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
+#include "node/core/jobs/job/blackout_state.h"
+#include "node/core/jobs/job/evidence.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/low_water_mark.h"
+#include "node/core/scheduling/backlog/backlog_admission.h"
+#include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/triggers/dropped_causes.h"
+#include "node/ledger/attempt_table.h"
+#include "node/ledger/finished_causes.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
+
+#include <string.h>
+
+#define MODULE triggers
+
+// Unlike CAUSE_HOUR_MS, exactly an hour, or a rate that equals the upstream schedule would fall behind
+enum { RATE_PERIOD_MS = 3600 * 1000 };
+enum { REORDER_MS = 30 * 1000 }; // longer than the peers wait before they read their disks
+enum { UPLOAD_MS = 15 * 1000 };  // time for a returning node to send the results of its absence
+
+static int64_t window_start_ms(const struct schedule *schedule, const struct job *job, uint16_t trigger)
+{
+    return MAX_OF(schedule->self->wall_ms - completions_window_ms(schedule->jobs, job),
+                  stamp_wall_ms(jobs_since(job, trigger)));
+}
+
+// Returns true if the job's occurrences in memory reach back to `since_ms`, so that one which is not among
+// them has not run.
+static bool is_known_since(const struct schedule *schedule, const struct job *job, int64_t since_ms)
+{
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if ((due->attempt_count ? attempts_first_claimed_ms(due) : due->settled_ms) <= since_ms)
+            return true;
+    }
+    for (size_t i = 0; job->attempts.finished && i < job->attempts.finished->count; i++)
+        if ((int64_t)job->attempts.finished->items[i].at_ms <= since_ms)
+            return true;
+    const int64_t up_ms = (int64_t)(schedule->self->now_ms - schedule->self->booted_ms);
+    return job->attempts.count < JOBS_SETTLED_KEEP_COUNT && since_ms >= schedule->self->wall_ms - up_ms;
+}
+
+// --- the backlog's view ---
+
+static uint64_t origin_of(const char *upstream)
+{
+    static const uint8_t key[16]; // a collision only makes two jobs share a rate
+    return short_hash(key, bytes_of_text(upstream)) | 1;
+}
+
+static size_t count_recent(const struct schedule *schedule, const struct job *job,
+                           const struct backlog_row *row)
+{
+    const struct completions *store = &schedule->sources->completions;
+    const struct definition_trigger *trigger =
+        trigger_by_number(jobs_definition(schedule->jobs, job), row->key.trigger);
+    const int64_t since_ms = schedule->self->wall_ms -
+                             RATE_PERIOD_MS / definition_rate_parts(jobs_definition(schedule->jobs, job));
+    struct attempts_key key = row->key;
+    size_t count = 0;
+    if (!row->origin || (trigger->job_count == 1 && origin_of(trigger->jobs[0]) == row->origin))
+        return cause_count_since(job, key.trigger, since_ms);
+    for (size_t i = 0; i < store->count; i++) {
+        key.cause = store->items[i]->result.occurrence.hash;
+        count += attempts_claimed_ms(&job->attempts, &key) > since_ms &&
+                 origin_of(store->items[i]->occurrence.job) == row->origin;
+    }
+    return count;
+}
+
+// An attached worker cannot search other nodes' jobs for a cycle. It goes by the effect instead: one upstream
+// job has ended again and again in the same chain.
+static bool seems_in_cycle(const struct schedule *schedule, const struct backlog_row *row)
+{
+    const struct completions *store = &schedule->sources->completions;
+    const struct upstream_result *cause = NULL;
+    size_t count = 0;
+    for (size_t i = fleet_is_attached(schedule->fleet, &schedule->self->id) ? store->count : 0; i-- > 0;) {
+        const struct upstream_result *result = &store->items[i]->result;
+        if (hash_equal(&result->occurrence.hash, &row->key.cause))
+            cause = result;
+        else if (cause && upstream_has_key(result, &(struct upstream_key){.root = cause->root}))
+            count += strcmp(result->job, cause->job) == 0;
+    }
+    return count >= DEFINITION_RATE_DEFAULT;
+}
+
+// Without a `rate` there is no limit. The default still applies in a cycle, which concurrent edits can
+// create.
+static size_t budget(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    size_t rate = cause_rate(schedule->jobs, job, row->key.trigger);
+    if (rate == DEFINITION_RATE_NONE) {
+        if (!completions_is_in_cycle(schedule->sources, job) && !seems_in_cycle(schedule, row))
+            return SIZE_MAX;
+        rate = DEFINITION_RATE_DEFAULT;
+    }
+    return rate - MIN_OF(rate, count_recent(schedule, job, row));
+}
+
+static void restore(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    (void)job;
+    completions_restore(schedule->sources, row->proof);
+}
+
+// A returning node gets the results of the last hour before the older ones (reconcile/missed_upstream.c).
+// Its tasks wait until no more come, so that they run in their original order.
+static enum reason_code why_held(struct schedule *schedule, const struct job *job,
+                                 const struct backlog_row *row)
+{
+    const struct self *self = schedule->self;
+    return job->events.missed_ms && self->now_ms < job->events.missed_ms + REORDER_MS &&
+                   self->wall_ms < row->expires_ms - 2 * REORDER_MS
+               ? REASON_WAITS_FOR_RECORDS
+               : REASON_NONE;
+}
+
+const struct backlog_source DEPENDENCY_TRIGGER_SOURCE = {
+    .is_paced = true, .may_cross_edit = true, .why_held = why_held, .budget = budget, .restore = restore};
+
+// --- listing results ---
+
+// Returns true if a result from before the catch-up window is known to have neither a run nor a skip record.
+static bool lacks_outcome(const struct schedule *schedule, const struct job *job, uint16_t trigger,
+                          int64_t ended_ms, bool has_arrived_late)
+{
+    const bool is_counted = !has_arrived_late && (ended_ms <= dropped_until_ms(&job->triggers[trigger]) ||
+                                                  blackout_reason(job, trigger, ended_ms));
+    return ended_ms > stamp_wall_ms(jobs_since(job, trigger)) && !is_counted &&
+           is_known_since(schedule, job, ended_ms);
+}
+
+static struct reason explain_late_arrival(const struct completions_item *item)
+{
+    return reason_make(REASON_UPSTREAM_ARRIVED_LATE, item->result.job,
+                       (uint64_t)(item->arrived_ms - item->result.ended_ms) / 1000 * 1000);
+}
+
+// Records the run for a result below the low-water mark as missed, if no node can have started it.
+static void miss_below_mark(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                            const struct completions_item *item)
+{
+    const int64_t ended_ms = item->result.ended_ms;
+    if (item->is_first_upload && backlog_is_responsible(job) &&
+        ended_ms > stamp_wall_ms(jobs_since(job, key->trigger)) &&
+        !low_water_covers(schedule->jobs, job, item->arrived_ms) &&
+        is_known_since(schedule, job, item->arrived_ms))
+        schedule_close(schedule, job, key, LEDGER_MISSED, explain_late_arrival(item).packed);
+}
+
+// A pinned job goes on while its node is cut off, and the node then sends those results in any order. Returns
+// the Unix time until which a serial job waits for older results than `item`, or 0.
+static int64_t upload_end_ms(const struct schedule *schedule, const struct job *job,
+                             const struct completions_item *item)
+{
+    const struct contact_span span = contact_history_get(schedule->fleet, &item->signer);
+    const struct job *upstream = jobs_find(schedule->jobs, item->result.job);
+    if (span.is_assumed || !upstream || !upstream->row ||
+        !jobs_definition(schedule->jobs, upstream)->node[0] ||
+        definition_parallel_count(jobs_definition(schedule->jobs, job)) > 1)
+        return 0;
+    if (evidence_has_returned(schedule->jobs, job, &item->signer))
+        return schedule->self->wall_ms - (span.until_ms - span.since_ms) + UPLOAD_MS;
+    // A result can arrive before its sender counts as back
+    return fleet_is_offline(schedule->fleet, &item->signer) ? item->arrived_ms + UPLOAD_MS : 0;
+}
+
+// Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.
+// Returns false if it is too late for that.
+static bool list_run(struct schedule *schedule, struct job *job, struct backlog_row row,
+                     const struct completions_item *last)
+{
+    const int64_t ended_ms = last->result.ended_ms;
+    row.expires_ms = ended_ms + completions_window_ms(schedule->jobs, job);
+    const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
+               is_late = ended_ms <= window_start_ms(schedule, job, row.key.trigger);
+    if (low_water_covers(schedule->jobs, job, ended_ms)) { // a pruned run must not be repeated
+        miss_below_mark(schedule, job, &row.key, last);
+        return false;
+    }
+    if (is_late && !(backlog_is_responsible(job) &&
+                     lacks_outcome(schedule, job, row.key.trigger, ended_ms, has_arrived_late)))
+        return false;
+    const struct reason expired = has_arrived_late ? explain_late_arrival(last)
+                                                   : reason_make(REASON_UPSTREAM_EXPIRED, last->result.job);
+    row.kind = BACKLOG_UPSTREAM;
+    row.stamp = stamp_of_wall_ms(ended_ms);
+    row.last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
+    row.expired = expired.packed;
+    row.not_before_ms = MIN_OF(upload_end_ms(schedule, job, last), row.expires_ms - UPLOAD_MS);
+    if (job->spec.is_per_node && row.expires_ms > ended_ms + COMPLETIONS_WINDOW_MS &&
+        last->arrived_ms > ended_ms + CONTACT_BRIEF_MS &&
+        contact_history_has_returned_since(schedule->fleet, ended_ms))
+        OWN(job, events).missed_ms = schedule->self->now_ms;
+    if (!cause_ran_before_edit(job, &row.key))
+        backlog_add(&schedule->backlogs, job, row);
+    return true;
+}
+
+static enum join_state list_join(void *context, struct job *job, uint16_t trigger, const struct join_key *key,
+                                 size_t last)
+{
+    CLEANUP(buffer_deinit) struct buffer proof = {0};
+    struct schedule *schedule = context;
+    for (size_t i = 0; i < key->part_count; i++)
+        buffer_add(&proof, key->parts[i].proof.data, key->parts[i].proof.size);
+    const struct completions_item item = {
+        .result.job = trigger_by_number(jobs_definition(schedule->jobs, job), trigger)->jobs[last],
+        .result.ended_ms = key->parts[last].last_ms,
+        .arrived_ms = key->arrived_ms};
+    const struct backlog_row row = {.key = cause_key(schedule->sources, job, trigger, &key->cause),
+                                    .proof = buffer_view(&proof)};
+    return list_run(schedule, job, row, &item) || backlog_is_responsible(job) ? JOIN_DONE : JOIN_LATE;
+}
+
+// Returns true if the job of `result` has a fitting result with the same key, or is due again within that
+// key's window.
+static bool has_other_run(const struct schedule *schedule, const struct upstream_trigger *of,
+                          const struct completions_view *view, const struct upstream_result *result)
+{
+    const struct upstream_key key = upstream_key_of(of, result);
+    const struct job *upstream = jobs_find(schedule->jobs, result->job);
+    for (const struct upstream_result *other = view->results; other < view->results + view->count; other++)
+        if (upstream_has_key(other, &key) && upstream_fits(of->trigger, other->status) &&
+            strcmp(other->job, result->job) == 0)
+            return true;
+    for (size_t i = 0; key.end_ms && upstream && i < upstream->trigger_count; i++) {
+        const struct due *compiled = upstream->triggers[i].compiled;
+        int64_t due_ms = 0;
+        if (compiled &&
+            due_next(compiled, result->root.time_ms ? result->root.time_ms : result->ended_ms, &due_ms) &&
+            due_ms < key.end_ms)
+            return true;
+    }
+    return false;
+}
+
+// Records that this node's task has not been triggered, because the upstream task or summary that it follows
+// has not succeeded. The run would otherwise wait for this node until its window closes. The record is
+// provisional (attempts_is_provisional), so the task still starts after a retry, or a backfill that completes
+// its join.
+static void skip_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
+                             const struct completions_view *view, size_t index)
+{
+    const struct upstream_result *result = &view->results[index];
+    if (!view->is_per_node || !completions_is_per_node(view->items[index]) ||
+        of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || upstream_fits(of->trigger, result->status) ||
+        !upstream_is_named(of->trigger, job->name, result->job, result->is_hook) ||
+        result->ended_ms <= window_start_ms(schedule, job, of->index))
+        return;
+    const struct upstream_key shared = upstream_key_of(of, result);
+    const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
+                                               : retried_task_origin(of, view, index)->result.occurrence.hash;
+    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
+    const struct join_key *joined =
+        job->triggers[of->index].join
+            ? stored_joins_find(joins_update(schedule->sources, job, of->index), &cause)
+            : NULL;
+    if (attempts_is_known(&job->attempts, &key) || (joined && !joins_is_open(joined, of->trigger)) ||
+        low_water_covers(schedule->jobs, job, result->ended_ms) ||
+        (of->trigger->all && has_other_run(schedule, of, view, result)))
+        return;
+    const struct reason reason =
+        reason_make(REASON_UPSTREAM_TASK_NOT_OK, result->job,
+                    ledger_status_text(result->status ? result->status : LEDGER_SKIPPED));
+    const struct ledger_skip skip = {.count = 1,
+                                     .status = LEDGER_SKIPPED,
+                                     .reason = reason.packed,
+                                     .root = targeted_chain_root(of, view, &index, 1)};
+    schedule_write_skip(schedule, job, &key, 0, &skip);
+}
+
+// Checks one result of an upstream job against each of `job`'s triggers. Joins are listed by key instead.
+static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
+                         size_t newest)
+{
+    const struct completions_item *item = view->items[newest], *repeated = retried_task_find(view, newest);
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
+        CLEANUP(buffer_deinit) struct buffer proof = {0};
+        const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
+        struct completions_found found;
+        if (candidate.trigger->kind != DEFINITION_AFTER)
+            continue;
+        if (candidate.trigger->all || !completions_find(&candidate, view, newest, &found)) {
+            skip_untriggered(schedule, job, &candidate, view, newest);
+            continue;
+        }
+        const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
+        if (attempts_is_handled(&job->attempts, &key) ||
+            (!attempts_is_known(&job->attempts, &key) && retried_task_has_triggered(job, i, item)))
+            continue;
+        completions_save(item, &proof);
+        if (repeated)
+            completions_save(repeated, &proof);
+        list_run(schedule, job,
+                 (struct backlog_row){
+                     .key = key, .origin = origin_of(item->occurrence.job), .proof = buffer_view(&proof)},
+                 item);
+    }
+}
+
+void dependency_trigger_scan(struct schedule *schedule, struct job *job)
+{
+    JOBS_WORK_ON(schedule->jobs, job);
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    const uint64_t serial = schedule->sources->completions.serial;
+    if (!schedule->self->is_ready || !job->spec.has_dependencies)
+        return;
+    const bool is_owner = schedule_can_claim(schedule, job);
+    // No other node keeps the backlog of a per-node job, so a node that cannot run it is its own replica
+    const bool is_replica = job->spec.is_per_node ? job->suspension && backlog_is_responsible(job)
+                                                  : job->evidence.replica_ms != 0;
+    uint64_t *seen = is_owner ? &OWN(job, events).upstream_serial : &OWN(job, events).copied_serial;
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].join)
+            joins_advance(schedule->sources, job, i, is_owner || is_replica ? list_join : NULL, schedule);
+    if (*seen == serial || !(is_owner || is_replica) ||
+        (job->spec.is_per_node && !retried_task_recall(schedule->sources)))
+        return;
+    completions_view_init_since(&view, schedule->sources, job, job->spec.is_per_node ? 0 : *seen);
+    for (size_t i = 0; i < view.count; i++)
+        if (view.items[i]->serial > *seen && !view.items[i]->is_recalled)
+            match_result(schedule, job, &view, i);
+    *seen = OWN(job, events).copied_serial = serial;
+}
+
+void dependency_trigger_on_recall(struct trigger_sources *sources)
+{
+    retried_task_rows_done(sources);
+    completions_refresh(sources);
+    for (size_t i = 0; i < sources->completions.downstream_count; i++)
+        if (sources->completions.downstreams[i].job->spec.is_per_node)
+            completions_wake(sources, sources->completions.downstreams[i].job->name);
+}
+
+void dependency_trigger_tick(struct schedule *schedule)
+{
+    struct completions *store = &schedule->sources->completions;
+    AUTO_FREE char(*woken)[NAME_JOB_SIZE] = store->woken; // a scan may wake further jobs
+    const size_t count = store->woken_count;
+    store->woken = NULL;
+    store->woken_count = store->woken_capacity = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct job *job = jobs_find(schedule->jobs, woken[i]);
+        if (job)
+            dependency_trigger_scan(schedule, job);
+    }
+}

@@ -1,0 +1,36 @@
+// event_trigger.h - lists the custom events and webhook deliveries that match a job's triggers in its
+// backlog.
+#ifndef NODE_CORE_SCHEDULING_TRIGGERS_EVENT_TRIGGER_H
+#define NODE_CORE_SCHEDULING_TRIGGERS_EVENT_TRIGGER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct attempts_key;
+struct definition;
+struct definition_trigger;
+struct event_set_item;
+struct job;
+struct jobs;
+struct name_index;
+struct schedule;
+struct self;
+
+// Returns true if the trigger accepts the event's name and sender.
+bool event_trigger_matches(const struct self *self, const struct definition *definition,
+                           const struct definition_trigger *trigger, const struct event_set_item *event);
+// Returns true if another event follows within the trigger's quiet period, and so runs in place of this one.
+// Only events that expire after the Unix time `valid_ms` count.
+bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, uint16_t index,
+                                const struct event_set_item *event, int64_t valid_ms);
+// Returns the positions in jobs.by_index of the jobs with an event trigger, by event name. Some of the jobs
+// may have been deleted since.
+const struct name_index *event_trigger_listeners(struct schedule *schedule);
+// Lists all unexpired events for one job.
+void event_trigger_list(struct schedule *schedule, struct job *job);
+// Lists the events that have arrived since the last call, for the jobs that wait for them.
+void event_trigger_list_arrived(struct schedule *schedule);
+
+extern const struct backlog_source EVENT_TRIGGER_SOURCE;
+
+#endif

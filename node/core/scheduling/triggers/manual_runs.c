@@ -1,0 +1,295 @@
+#include "node/core/scheduling/triggers/manual_runs.h"
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "node/calendar/text/phrase.h"
+#include "node/core/event.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/job/event_log.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/backlog/backlog_admission.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
+#include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/scheduler/task_changes.h"
+#include "node/core/scheduling/triggers/backfill.h"
+#include "node/core/scheduling/triggers/unclaimed_request.h"
+#include "node/ledger/attempt_table.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/base/ids.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/change_records.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/transient_job.h"
+
+#include <string.h>
+
+enum {
+    // For this long after a request has expired, its run would still be in memory. Later the fleet is asked.
+    CLOSE_MS = 300 * 1000,
+    FRESH_MS =
+        60 * 1000, // a cancellation of this age also stops what a clock that is ahead has dated after it
+};
+
+// Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles
+// the request, even if another node will execute the run (job/executor_placement.h).
+static bool concerns(const struct schedule *schedule, const struct job *job,
+                     const struct run_request *request)
+{
+    return (request->action == RUN_REQUEST_RUN && job && !job->spec.is_per_node) ||
+           recovery_targets_self(schedule, request);
+}
+
+static bool is_run_of(const struct job *job, const struct run_request *request)
+{
+    return request->action == RUN_REQUEST_RUN && job && job->row && job->incarnation == request->incarnation;
+}
+
+// Returns true if this is a run request for the job's current incarnation that applies to this node.
+// A request that an edit has overtaken is left to record_overtaken().
+static bool is_runnable(const struct schedule *schedule, const struct job *job,
+                        const struct run_request *request)
+{
+    return is_run_of(job, request) &&
+           cause_earliest_ms(schedule->jobs, job) <= stamp_wall_ms(request->stamp) &&
+           !run_version_is_overtaken(schedule->jobs, job, request);
+}
+
+// If `text` fills its buffer, cuts it at a character boundary and appends "...".
+static void mark_truncation(char *text, size_t size)
+{
+    const size_t max = size - sizeof "...";
+    if (strlen(text) <= max)
+        return;
+    text[max] = 0;
+    name_trim(text);
+    memcpy(text + strlen(text), "...", sizeof "...");
+}
+
+struct reason manual_runs_describe(const struct self *self, const struct table_run_request *row)
+{
+    const struct run_request *request = &row->body;
+    const struct node_id signer = table_record_signer(row->record);
+    const struct authority_log_operator *by = authority_log_find_operator(&self->authority, &signer);
+    char variables[160], arguments[200];
+    struct phrase phrase;
+    phrase_init(&phrase, variables, sizeof variables);
+    for (size_t i = 0; i < request->variable_count; i++)
+        phrase_add(&phrase, "%s%.*s", i ? " " : "", (int)strcspn(request->variables[i], "="),
+                   request->variables[i]);
+    phrase_init(&phrase, arguments, sizeof arguments);
+    for (size_t i = 0; i < request->argument_count; i++) {
+        const char *word = request->arguments[i], *quote = !word[0] || strpbrk(word, " \t\n") ? "'" : "";
+        phrase_add(&phrase, "%s%s%s%s", i ? " " : "", quote, word, quote);
+    }
+    mark_truncation(variables, sizeof variables);
+    mark_truncation(arguments, sizeof arguments);
+    struct reason entry =
+        reason_make(run_request_is_retry(request) ? REASON_LOG_MANUAL_RETRY : REASON_LOG_MANUAL_RUN,
+                    by ? by->name : "an unknown operator", variables, arguments);
+    if (request->has_arguments && !request->argument_count)
+        reason_append(&entry, REASON_CONST(LOG_NO_ARGUMENTS));
+    return entry;
+}
+
+// --- runs and backfills ---
+
+// Returns true if any run or task for the request is known. For a backfill, that is one of its due times.
+static bool has_begun(const struct job *job, const struct hash *request)
+{
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (hash_equal(&job->attempts.items[i].key.cause, request) && !job->attempts.items[i].is_provisional)
+            return true;
+    return false;
+}
+
+static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
+    if (!request || table_run_request_is_denied(request) || !is_runnable(schedule, job, &request->body))
+        return false;
+    return !((request->body.from_ms || schedule->self->wall_ms > row->expires_ms) &&
+             has_begun(job, &row->key.cause));
+}
+
+static bool is_command(const struct job *job)
+{
+    return job->row && job->spec.is_per_node && transient_is_job(job->name);
+}
+
+// Returns true if a command of `exec` is unfinished, and had to wait for this node. Once it has a claim, it
+// counts only with `counts_claimed`.
+static bool is_delayed(const struct schedule *schedule, const struct job *job, bool counts_claimed)
+{
+    const int64_t prompt_ms = stamp_wall_ms(job->spec.signed_since) + CAUSE_PROMPT_MS;
+    if (job->backlog)
+        return schedule->self->wall_ms > prompt_ms;
+    return counts_claimed && (job->pending.count || job->run_count) && job->attempts.count &&
+           job->attempts.items[0].earliest_claim_ms > prompt_ms;
+}
+
+// Commands that waited for this node run one after the other, as they would have if it had been online. A new
+// one joins that line while there is one. A command starts out of turn rather than expire.
+static enum reason_code why_held(struct schedule *schedule, const struct job *job,
+                                 const struct backlog_row *row)
+{
+    enum { LAST_CHANCE_MS = 5000 };
+    if (!is_command(job) || schedule->self->wall_ms >= row->expires_ms - LAST_CHANCE_MS)
+        return REASON_NONE;
+    const bool is_in_line =
+        is_delayed(schedule, job, false) || job->backlog->lanes[0].wait == REASON_WAITS_FOR_COMMAND;
+    for (size_t i = 0; i < schedule->jobs->count; i++) {
+        const struct job *other = schedule->jobs->items[i];
+        if (is_command(other) && other->spec.signed_since < job->spec.signed_since &&
+            is_delayed(schedule, other, is_in_line))
+            return REASON_WAITS_FOR_COMMAND;
+    }
+    return REASON_NONE;
+}
+
+static void claim(struct schedule *schedule, struct job *job, const struct backlog_row *row)
+{
+    const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
+    if (request->body.from_ms) {
+        if (!backfill_begin(schedule, job, &row->key.cause, &request->body))
+            schedule_close(schedule, job, &row->key, LEDGER_MISSED,
+                           REASON_CONST(SCHEDULE_CHANGED_BEFORE_START));
+        return;
+    }
+    // The details go to the event log, because the request itself is deleted after a day.
+    event_log_write(schedule->self, job, &row->key, manual_runs_describe(schedule->self, request).packed);
+    schedule_run_request(schedule, job, &row->key.cause, request->body.not_before_ms);
+}
+
+const struct backlog_source MANUAL_RUNS_SOURCE = {.is_due = is_due, .why_held = why_held, .claim = claim};
+
+static void list_request(struct schedule *schedule, struct job *job, const struct table_run_request *row)
+{
+    const struct run_request *request = &row->body;
+    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                     .target = jobs_target(schedule->jobs, job),
+                                     .cause = row->record->id.hash};
+    if (!backlog_is_responsible(job))
+        return;
+    if (request->from_ms && has_begun(job, &key.cause))
+        backfill_complete(schedule, job, &key.cause, request);
+    else if (schedule->self->wall_ms <= request->not_after_ms + CLOSE_MS)
+        backlog_add(&schedule->backlogs, job,
+                    (struct backlog_row){.kind = BACKLOG_REQUEST,
+                                         .key = key,
+                                         .stamp = request->stamp,
+                                         .expires_ms = request->not_after_ms,
+                                         .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
+    else if (!attempts_is_known(&job->attempts, &key) && !has_begun(job, &key.cause))
+        unclaimed_request_inquire(schedule, job, &key, request);
+}
+
+// Records a run request as missed if an edit keeps it from running. reconcile/unstarted_runs.c covers neither
+// a backfill that has begun, nor a request that arrives after its expiry.
+static void record_overtaken(struct schedule *schedule, struct job *job, const struct table_run_request *row)
+{
+    if (has_begun(job, &row->record->id.hash))
+        backfill_record_overtaken(schedule, job, &row->record->id.hash);
+    else if (schedule->self->wall_ms > row->body.not_after_ms)
+        unclaimed_request_inquire_overtaken(schedule, job, row);
+}
+
+// --- cancellations ---
+
+// Returns true if the cancellation seems to have come straight from its operator, and not after an outage.
+static bool is_fresh(const struct schedule *schedule, const struct run_request *request)
+{
+    const int64_t at_ms = stamp_wall_ms(request->stamp);
+    return schedule->self->wall_ms <= at_ms + FRESH_MS &&
+           !sync_may_concern(schedule->net, at_ms, schedule->self->now_ms);
+}
+
+// Returns true if the run was due before the cancellation.
+static bool is_covered(const struct schedule *schedule, const struct job *job, const struct attempts_row *due,
+                       const struct run_request *request)
+{
+    const bool is_signed = due->key.trigger == OCCURRENCE_RUN_REQUEST ||
+                           event_set_find(&schedule->self->events, &due->key.cause);
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger =
+        run_version_init_trigger(&version, schedule->jobs, job, &due->key);
+    // As in the backlog, the cause of a delayed boot trigger is the boot
+    const int64_t at_ms = cause_order_ms(schedule->sources, job, due) -
+                          (trigger && trigger->kind == DEFINITION_BOOT ? (int64_t)trigger->delay_ms : 0);
+    return at_ms <= stamp_wall_ms(request->stamp) ||
+           (!is_signed && is_fresh(schedule, request) && at_ms <= schedule->self->wall_ms);
+}
+
+static void cancel_run(struct schedule *schedule, const char *name, struct job *job, const struct run_id *run)
+{
+    runs_cancel(schedule->runs, name, run);
+    if (job)
+        schedule_cancel(schedule, job, run);
+}
+
+// Stops the claimed runs that the cancellation covers. Admission applies it to the backlog, and the runner to
+// the files and lines that wait there.
+static void cancel(struct schedule *schedule, const char *name, struct job *job,
+                   const struct run_request *request)
+{
+    AUTO_FREE struct run_id *covered = NULL;
+    size_t count = 0, capacity = 0;
+    bool has_later = !is_fresh(schedule, request);
+    if (!run_id_equal(&request->run, &(struct run_id){{0}})) {
+        if (job)
+            backlog_cancel(schedule, job, &request->run);
+        cancel_run(schedule, name, job, &request->run);
+        return;
+    }
+    for (size_t i = 0; job && job->row && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && is_covered(schedule, job, due, request))
+            *APPEND(covered, count, capacity) = open->run;
+        else if (open && run_kind_of_key(&due->key) != RUN_CALENDAR)
+            has_later = true;
+    }
+    if (job)
+        backlog_wake(&schedule->backlogs, job, 0);
+    if (!job || !job->row || !has_later)
+        cancel_run(schedule, name, job, NULL);
+    for (size_t i = 0; has_later && i < count; i++)
+        cancel_run(schedule, name, job, &covered[i]);
+    if (job && job->spec.has_event_trigger)
+        outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_FILE_CANCEL,
+                                                              .start.due_ms = stamp_wall_ms(request->stamp),
+                                                              .data = bytes_of_text(name)});
+}
+
+void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
+{
+    const struct run_request *request = &row->body;
+    char name[NAME_JOB_SIZE];
+    recovery_request_job(request, name);
+    struct job *job = jobs_find(schedule->jobs, name);
+    if (job && request->tasks.kind)
+        task_changes_apply(schedule, job);
+    if (!schedule->self->is_ready || table_run_request_is_denied(row))
+        return;
+    JOBS_WORK_ON(schedule->jobs, job);
+    if (is_run_of(job, request) && run_version_is_overtaken(schedule->jobs, job, request))
+        record_overtaken(schedule, job, row);
+    if (!concerns(schedule, job, request))
+        return;
+    if (request->action == RUN_REQUEST_CANCEL)
+        cancel(schedule, name, job, request);
+    else if (is_runnable(schedule, job, request))
+        list_request(schedule, job, row);
+}
+
+void manual_runs_resume(struct schedule *schedule, const char *job)
+{
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&schedule->self->table, job, RUN_REQUEST_RUN, row));)
+        manual_runs_execute(schedule, row);
+}
