@@ -566,7 +566,7 @@ static void tasks_form_one_run_only_with_the_same_trigger(void **state)
             history_row(&history, &row, &row.signer);
         }
         history_group_nodes(&history, &(struct history_nodes){NULL, know_no_trigger, is_always_per_node,
-                                                              expect_no_node, NULL});
+                                                              expect_no_node, .wanted = NULL});
         assert_int_equal(history.items[0].task_count, is_same ? 2 : 0);
         history_deinit(&history);
     }
