@@ -8,20 +8,28 @@
 
 _Static_assert(sizeof MASKER_MARK - 1 <= MASKER_SIZE_MIN, "masker_apply relies on text never growing");
 
-// A node of the trie, which stands for a prefix of a pattern. Links are indexes, and 0 is the root.
+struct pattern {   // followed by its bytes, and padding to a multiple of this struct
+    uint32_t next; // in the list of a prefix, or 0
+    uint32_t size;
+};
+
+// A node of the trie, which stands for a prefix of a pattern. Links are indexes, and 0 is the root. A prefix
+// gets its children, fallback and the sizes of its suffixes when a text first reaches it.
 struct prefix {
+    uint32_t patterns;       // list of those that begin with the prefix; 0 once it has been reached
     uint32_t child, sibling; // 0 for none
     uint32_t fallback;       // longest proper suffix that is a prefix too (the paper's failure function)
     uint32_t match_size;     // size of the longest suffix that is a whole pattern, or 0
     uint32_t open_size;      // size of the longest suffix that further bytes can extend to a pattern
+    uint32_t size;
     uint8_t last_byte;
 };
 
 struct masker {
-    struct buffer values;    // owned; count u32, then {size u32, bytes} for each
-    struct prefix *prefixes; // owned
-    uint32_t count;
-    size_t capacity;
+    struct buffer values;     // owned; count u32, then {size u32, bytes} for each
+    struct pattern *patterns; // owned; index 0 is unused
+    struct prefix *prefixes;  // owned; NULL until there is a text to mask
+    size_t pattern_end, pattern_capacity, count, capacity;
     uint32_t first[UINT8_MAX + 1]; // children of the root, where most bytes of a stream are looked up
 };
 
@@ -53,65 +61,115 @@ static uint32_t find_child(const struct masker *masker, uint32_t parent, uint8_t
     return at;
 }
 
-static uint32_t advance(const struct masker *masker, uint32_t at, uint8_t byte)
+static void erase(void *memory, size_t size)
 {
-    for (; at; at = masker->prefixes[at].fallback) {
-        const uint32_t child = find_child(masker, at, byte);
-        if (child)
-            return child;
-    }
-    return masker->first[byte];
+    if (memory)
+        sodium_memzero(memory, size);
+    free(memory);
 }
 
-// Makes room for `count` more prefixes. realloc() would leave a copy that nothing erases.
-static void reserve_prefixes(struct masker *masker, size_t count)
+// Returns `items` with room for `added` more. realloc() would leave a copy that nothing erases.
+static void *reserve(void *items, size_t item_size, size_t count, size_t added, size_t *capacity)
 {
-    if (masker->count + count <= masker->capacity)
-        return;
-    struct prefix *old = masker->prefixes;
-    masker->capacity = 2 * (masker->count + count);
-    masker->prefixes = base_alloc(masker->capacity, sizeof *old);
-    memcpy(masker->prefixes, old, masker->count * sizeof *old);
-    sodium_memzero(old, masker->count * sizeof *old);
-    free(old);
+    if (count + added <= *capacity)
+        return items;
+    *capacity = 2 * (count + added);
+    void *moved = memcpy(base_alloc(*capacity, item_size), items, count * item_size);
+    erase(items, count * item_size);
+    return moved;
+}
+
+// Lists a pattern under the child of `parent` for its next byte. `children` indexes these by that byte.
+static void pass_down(struct masker *masker, uint32_t pattern, uint32_t parent, uint32_t *children)
+{
+    const uint32_t size = masker->prefixes[parent].size;
+    const uint8_t byte = ((const uint8_t *)&masker->patterns[pattern + 1])[size];
+    if (!children[byte]) {
+        masker->prefixes =
+            reserve(masker->prefixes, sizeof(struct prefix), masker->count, 1, &masker->capacity);
+        masker->prefixes[masker->count] =
+            (struct prefix){.sibling = masker->prefixes[parent].child, .size = size + 1, .last_byte = byte};
+        masker->prefixes[parent].child = children[byte] = (uint32_t)masker->count++;
+    }
+    masker->patterns[pattern].next = masker->prefixes[children[byte]].patterns;
+    masker->prefixes[children[byte]].patterns = pattern;
+}
+
+// Completes a prefix that is reached for the first time. `fallback` is complete.
+static void complete(struct masker *masker, uint32_t at, uint32_t fallback)
+{
+    uint32_t children[UINT8_MAX + 1] = {0}, match_size = masker->prefixes[fallback].match_size;
+    const uint32_t size = masker->prefixes[at].size;
+    for (uint32_t pattern = masker->prefixes[at].patterns, next; pattern; pattern = next) {
+        next = masker->patterns[pattern].next;
+        if (masker->patterns[pattern].size == size)
+            match_size = size;
+        else
+            pass_down(masker, pattern, at, children);
+    }
+    struct prefix *prefix = &masker->prefixes[at];
+    prefix->patterns = 0;
+    prefix->fallback = fallback;
+    prefix->match_size = match_size;
+    prefix->open_size = prefix->child ? size : masker->prefixes[fallback].open_size;
+}
+
+// Returns the longest prefix that ends the text after `byte`. Completes it and its fallbacks, shortest first.
+static uint32_t advance(struct masker *masker, uint32_t at, uint8_t byte)
+{
+    uint32_t reached = 0, stack = 0; // of incomplete prefixes, linked through `fallback`
+    for (bool is_root = false; !reached && !is_root; at = masker->prefixes[at].fallback) {
+        const uint32_t child = find_child(masker, at, byte);
+        is_root = !at;
+        if (masker->prefixes[child].patterns) {
+            masker->prefixes[child].fallback = stack;
+            stack = child;
+        } else {
+            reached = child;
+        }
+    }
+    while (stack) {
+        const uint32_t longer = masker->prefixes[stack].fallback;
+        complete(masker, stack, reached);
+        reached = stack;
+        stack = longer;
+    }
+    return reached;
 }
 
 static void add_pattern(void *context, struct bytes text)
 {
     struct masker *masker = context;
-    reserve_prefixes(masker, text.size);
-    uint32_t at = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        struct prefix *parent = &masker->prefixes[at];
-        uint32_t child = find_child(masker, at, text.data[i]);
-        if (!child) {
-            child = masker->count++;
-            masker->prefixes[child] = (struct prefix){.sibling = parent->child, .last_byte = text.data[i]};
-            parent->child = child;
-        }
-        if (!at)
-            masker->first[text.data[i]] = child;
-        parent->open_size = (uint32_t)i;
-        at = child;
-    }
-    masker->prefixes[at].match_size = (uint32_t)text.size;
+    const size_t unit = sizeof(struct pattern), at = masker->pattern_end,
+                 added = 1 + (text.size + unit - 1) / unit;
+    masker->patterns = reserve(masker->patterns, unit, at, added, &masker->pattern_capacity);
+    masker->patterns[at].size = (uint32_t)text.size;
+    memcpy(&masker->patterns[at + 1], text.data, text.size);
+    masker->pattern_end += added;
+    pass_down(masker, (uint32_t)at, 0, masker->first);
 }
 
-// Computes the fallbacks breadth first, so that all shorter prefixes are complete when one is visited.
-static void link_prefixes(struct masker *masker)
+static void start_automaton(struct masker *masker)
 {
-    struct prefix *prefixes = masker->prefixes;
-    AUTO_FREE uint32_t *queue = base_alloc(masker->count, sizeof *queue);
-    for (size_t next = 0, count = 1; next < count; next++) {
-        const uint32_t parent = queue[next];
-        for (uint32_t at = prefixes[parent].child; at; at = prefixes[at].sibling) {
-            struct prefix *prefix = &prefixes[at];
-            prefix->fallback = parent ? advance(masker, prefixes[parent].fallback, prefix->last_byte) : 0;
-            prefix->match_size = MAX_OF(prefix->match_size, prefixes[prefix->fallback].match_size);
-            prefix->open_size = MAX_OF(prefix->open_size, prefixes[prefix->fallback].open_size);
-            queue[count++] = at;
-        }
-    }
+    struct reader values = reader_of(buffer_view(&masker->values));
+    masker->patterns = base_alloc(1, sizeof *masker->patterns);
+    masker->prefixes = base_alloc(1, sizeof *masker->prefixes);
+    masker->pattern_end = masker->count = 1;
+    for (uint32_t left = reader_u32(&values); left; left--)
+        secret_forms_list(reader_bytes(&values, reader_u32(&values)), MASKER_SIZE_MIN, add_pattern, masker);
+}
+
+static void erase_automaton(struct masker *masker)
+{
+    erase(masker->patterns, masker->pattern_end * sizeof *masker->patterns);
+    erase(masker->prefixes, masker->count * sizeof *masker->prefixes);
+    *masker = (struct masker){.values = masker->values};
+}
+
+void masker_trim(struct masker *masker)
+{
+    if (masker && masker->count * sizeof *masker->prefixes > MASKER_KEPT_SIZE_MAX)
+        erase_automaton(masker);
 }
 
 struct masker *masker_new(const struct bytes *values, size_t count)
@@ -122,15 +180,11 @@ struct masker *masker_new(const struct bytes *values, size_t count)
         size += values[i].size;
     // Allocated at its full size, because growing would leave copies that nothing erases.
     GROW(masker->values.data, size + 4 * (count + 1), masker->values.capacity);
-    masker->prefixes = base_alloc(1, sizeof *masker->prefixes);
-    masker->count = 1;
     buffer_add_u32(&masker->values, (uint32_t)count);
     for (size_t i = 0; i < count; i++) {
         buffer_add_u32(&masker->values, (uint32_t)values[i].size);
         buffer_add(&masker->values, values[i].data, values[i].size);
-        secret_forms_list(values[i], MASKER_SIZE_MIN, add_pattern, masker);
     }
-    link_prefixes(masker);
     return masker;
 }
 
@@ -139,8 +193,7 @@ void masker_free(struct masker *masker)
     if (!masker)
         return;
     erase_buffer(&masker->values);
-    sodium_memzero(masker->prefixes, masker->count * sizeof *masker->prefixes);
-    free(masker->prefixes);
+    erase_automaton(masker);
     free(masker);
 }
 
@@ -171,9 +224,13 @@ static void hide(struct ranges *hidden, size_t begin, size_t end)
 }
 
 // Adds all matches in `text` to `hidden`. Returns the size of the longest ending that may begin another.
-static size_t find_matches(const struct masker *masker, struct bytes text, struct ranges *hidden)
+static size_t find_matches(struct masker *masker, struct bytes text, struct ranges *hidden)
 {
     uint32_t at = 0;
+    if (!text.size)
+        return 0;
+    if (!masker->prefixes)
+        start_automaton(masker);
     for (size_t i = 0; i < text.size; i++) {
         at = advance(masker, at, text.data[i]);
         if (at && masker->prefixes[at].match_size)
@@ -205,7 +262,7 @@ static void release(struct masker_stream *stream, const struct ranges *hidden, s
 
 // The held bytes are scanned again with each piece. That costs at most one pattern's size, and leaves no
 // state of the automaton to be carried through a hot upgrade.
-void masker_feed(const struct masker *masker, struct masker_stream *stream, struct bytes input, bool is_last,
+void masker_feed(struct masker *masker, struct masker_stream *stream, struct bytes input, bool is_last,
                  struct buffer *out)
 {
     struct ranges hidden = {0};
@@ -228,7 +285,7 @@ void masker_deinit_stream(struct masker_stream *stream)
     *stream = (struct masker_stream){0};
 }
 
-size_t masker_apply(const struct masker *masker, void *text, size_t size)
+size_t masker_apply(struct masker *masker, void *text, size_t size)
 {
     CLEANUP(buffer_deinit) struct buffer masked = {0};
     struct masker_stream stream = {0};

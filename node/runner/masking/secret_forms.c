@@ -141,7 +141,7 @@ static const struct radix RADIXES[] = {
 };
 
 // Appends the digits that depend on `value` alone, if its first `bit` bits share a digit with what precedes
-// it.
+// it. `out` has room for them.
 static void add_digits(const struct radix *radix, struct bytes value, size_t bit, struct buffer *out)
 {
     for (size_t count = 0; bit + radix->bit_count <= 8 * value.size; bit += radix->bit_count, count++) {
@@ -149,16 +149,23 @@ static void add_digits(const struct radix *radix, struct bytes value, size_t bit
         const unsigned pair = (unsigned)value.data[at] << 8 | (at + 1 < value.size ? value.data[at + 1] : 0U);
         if (count && radix->line_size && count % radix->line_size == 0)
             buffer_add_u8(out, '\n');
-        buffer_add_u8(out, (uint8_t)radix->digits[(pair << bit % 8 & 0xffff) >> (16 - radix->bit_count)]);
+        out->data[out->size++] =
+            (uint8_t)radix->digits[(pair << bit % 8 & 0xffff) >> (16 - radix->bit_count)];
     }
 }
 
 // --- listing ---
 
+struct escaped_byte {
+    uint8_t text[GROWTH_MAX + 1];
+    uint8_t size; // 0 until it is known
+};
+
 struct listing {
     secret_forms_visit *visit;
     void *context;
     struct buffer form; // owned; never grows, because that would leave copies that nothing erases
+    struct escaped_byte cache[COUNT_OF(ESCAPINGS)][UINT8_MAX + 1];
 };
 
 static void list_digits(struct listing *listing, struct bytes value)
@@ -177,14 +184,38 @@ static void list_digits(struct listing *listing, struct bytes value)
     }
 }
 
+// Sets the form to the escaped line. Most bytes are looked up, as there can be 3 million for one job.
+static void escape_line(struct listing *listing, const struct escaping *escaping, struct bytes line)
+{
+    struct escaped_byte *cache = listing->cache[escaping - ESCAPINGS];
+    uint8_t *form = listing->form.data;
+    size_t size = 0;
+    for (size_t at = 0; at < line.size;) {
+        struct escaped_byte *known = &cache[line.data[at]];
+        if (known->size) {
+            memcpy(form + size, known, sizeof *known); // one store; the excess is overwritten or ignored
+            size += known->size;
+            at++;
+            continue;
+        }
+        const bool depends_on_next = escaping->add == add_json && escaping->is_ascii && line.data[at] >= 0x80;
+        listing->form.size = size;
+        at += escaping->add(escaping, bytes_of(line.data + at, line.size - at), &listing->form);
+        if (!depends_on_next) {
+            known->size = (uint8_t)(listing->form.size - size);
+            memcpy(known->text, form + size, known->size);
+        }
+        size = listing->form.size;
+    }
+    listing->form.size = size;
+}
+
 static void list_line(struct listing *listing, struct bytes line)
 {
     listing->visit(listing->context, line);
     for (const struct escaping *escaping = ESCAPINGS; escaping < ESCAPINGS + COUNT_OF(ESCAPINGS);
          escaping++) {
-        listing->form.size = 0;
-        for (size_t at = 0; at < line.size;)
-            at += escaping->add(escaping, bytes_of(line.data + at, line.size - at), &listing->form);
+        escape_line(listing, escaping, line);
         if (!bytes_equal(buffer_view(&listing->form), line))
             listing->visit(listing->context, buffer_view(&listing->form));
     }
@@ -217,5 +248,6 @@ void secret_forms_list(struct bytes value, size_t size_min, secret_forms_visit *
             list_line(&listing, line);
     }
     sodium_memzero(listing.form.data, listing.form.capacity);
+    sodium_memzero(listing.cache, sizeof listing.cache);
     buffer_deinit(&listing.form);
 }

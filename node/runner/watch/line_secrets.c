@@ -42,7 +42,7 @@ static void add_encrypted(const struct hash *key, struct bytes line, struct buff
     buffer_add_text(out, sodium_bin2base64(text, text_size, box, size, BASE64));
 }
 
-struct bytes line_secrets_hide(const struct hash *key, const struct masker *masker, struct bytes line,
+struct bytes line_secrets_hide(const struct hash *key, struct masker *masker, struct bytes line,
                                struct buffer *storage)
 {
     if (!masker)

@@ -14,7 +14,7 @@ struct hash line_secrets_key(const struct hash *seal_key, const char *job, uint6
 
 // Returns what to store: `line` itself, or the contents of `storage`, which must be empty. `masker` may be
 // NULL.
-struct bytes line_secrets_hide(const struct hash *key, const struct masker *masker, struct bytes line,
+struct bytes line_secrets_hide(const struct hash *key, struct masker *masker, struct bytes line,
                                struct buffer *storage);
 
 // Fills the empty `line` if `data` has been hidden with this key.

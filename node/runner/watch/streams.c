@@ -283,6 +283,7 @@ void streams_tick(struct streams *streams, uint64_t now_ms)
 {
     for (size_t i = streams->count; i-- > 0;) {
         struct streams_item *item = streams->items[i];
+        masker_trim(item->masker);
         line_window_retry(&item->window);
         if (item->state >= STREAMS_REMOVED) {
             item->command.lost_count += (uint32_t)line_window_drop_unsent(&item->window);

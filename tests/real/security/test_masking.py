@@ -31,6 +31,17 @@ class Masking(fleet_case.FleetCase):
         row, = fleet.wait_until(lambda: self.node.ended("job"), 60, "the run has ended")
         return row["outcome"]
 
+    def test_large_secrets_cost_the_runner_little_memory(self):
+        for name in "ABCD":
+            self.node.run("secret", "set", name, "--node", self.node.name, stdin=name + "x /~*'\"<&$\\" * 700)
+        _, wait = self.gate("never")
+        self.add(f'printenv A; {wait}', *(f"--secret={name}" for name in "ABCD"))
+        before = processes.resident_bytes_of(self.node.runner)
+        self.node.run("run", "job")
+        fleet.wait_until(lambda: self.output() == "***\n", 60, "the value is masked")
+        self.assertLess(processes.resident_bytes_of(self.node.runner) - before, 20 << 20)
+        self.node.run("cancel", "job")
+
     @needs.descriptor_counts
     def test_long_output_is_complete_and_in_order(self):
         before = self.node.runner_file_count()

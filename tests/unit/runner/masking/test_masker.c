@@ -79,6 +79,7 @@ static void encoded_values_are_masked(void **state)
     check(value, "", "\"q7V~~~ +9K/t'B\\\"\\\\<$é😀4z\"\n", "\"***\"\n");
     check(value, "", "'q7V~~~ +9K/t'\"'\"'B\"\\<$é😀4z'\n", "'***'\n");
     check(value, "", "+ : 'q7V~~~ +9K/t'\\''B\"\\<$é😀4z'\n", "+ : '***'\n");
+    check("é è é", "", "\\u00e9 \\u00e8 \\u00e9\n", "***\n");
     check("passéword", "", "+ : $'pass\\303\\251word'\n", "+ : $'***'\n");
     check(value, "", "q7V~~~\\ +9K/t\\'B\\\"\\\\\\<\\$é😀4z\n", "***\n");
     check(value, "", "declare -x V=\"q7V~~~ +9K/t'B\\\"\\\\<\\$é😀4z\"\n", "declare -x V=\"***\"\n");
@@ -91,6 +92,22 @@ static void encoded_values_are_masked(void **state)
     check(value, "", "dTpxN1Z-fn4gKzlLL3QnQiJcPCTDqfCfmIA0ego=\n", "dTp***go=\n");
     check("012345678901234567890123456789012345678901234567890123456789", "",
           "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2\nNzg5\n", "***\n");
+}
+
+static void trimming_within_a_match_changes_nothing(void **state)
+{
+    (void)state;
+    const size_t size = MASKER_KEPT_SIZE_MAX / 16; // a state takes more bytes than that
+    AUTO_FREE char *text = memset(base_alloc(1, size), 'a', size);
+    const struct bytes value = bytes_of(text, size);
+    CLEANUP(buffer_deinit) struct buffer masked = {0};
+    struct masker *masker = masker_new(&value, 1);
+    struct masker_stream stream = {0};
+    masker_feed(masker, &stream, bytes_of(text, size - 1), false, &masked);
+    masker_trim(masker);
+    masker_feed(masker, &stream, bytes_of_text("a."), true, &masked);
+    assert_true(bytes_equal(buffer_view(&masked), bytes_of_text("***.")));
+    masker_free(masker);
 }
 
 // --- the model ---
@@ -216,6 +233,7 @@ int main(void)
         cmocka_unit_test(short_values_are_not_masked),
         cmocka_unit_test(value_cut_off_by_the_end_is_masked),
         cmocka_unit_test(encoded_values_are_masked),
+        cmocka_unit_test(trimming_within_a_match_changes_nothing),
         cmocka_unit_test(any_division_of_a_stream_matches_the_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
