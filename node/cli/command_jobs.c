@@ -42,7 +42,7 @@ static const struct command_option APPLY[] = {
 static const struct command_option HISTORY[] = {
     {"diff", NULL, .help = "show the lines that each version has changed"},
     {"since", "TIME", .help = "all changes from this time on, like 7d"},
-    {"by", "NAME", .help = "only the changes of this operator"},
+    {"by", "NAME", .help = "only the changes of this operator or key id"},
     {"limit", "N", .help = "show at most N changes", .default_text = "50"},
 };
 

@@ -79,7 +79,7 @@ class RootKeys(Desk):
         self.one.stop()
         self.one.start()
         history = self.run_procedure("The root key was stolen", ENTRY=entry)[-1]
-        self.assertRegex(history, r"(?s)thief +add +miner.*key grant +thief +\(void\)")
+        self.assertRegex(history, r"(?s)(\w{8}) \(no grant\) +add +miner.*key grant +thief +\(void\)\W+key \1")
         self.await_recovery(self.one, two)
         fleet.wait_until(lambda: not os.path.exists(f"/proc/{process}"), 60, "the thief's command is terminated")
         self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/output/print.h"
 #include "proto/base/sorted_array.h"
+#include "proto/base/text.h"
 
 void change_list_deinit(struct change_list *list)
 {
@@ -13,16 +13,39 @@ void change_list_deinit(struct change_list *list)
     arena_deinit(&list->arena);
 }
 
-const char *change_signer_name(const struct trust *trust, const struct node_id *signer)
+static bool has_id(const struct public_key *key, const struct node_id *id)
+{
+    const struct node_id own = node_id_of(key);
+    return node_id_equal(&own, id);
+}
+
+bool change_signer_is_root(const struct authority_log *log, const struct node_id *signer)
+{
+    for (size_t i = 0; i < log->genesis.root_key_count; i++)
+        if (has_id(&log->genesis.root_keys[i], signer))
+            return true;
+    for (size_t i = 0; i < log->chain_count; i++) {
+        const struct authority_entry *entry = &log->chain[i]->entry;
+        if (entry->change == AUTHORITY_CHECKPOINT && (has_id(&entry->checkpoint.keys.root, signer) ||
+                                                      has_id(&entry->checkpoint.keys.recovery, signer)))
+            return true;
+    }
+    return false;
+}
+
+bool change_signer_has_prefix(const struct node_id *signer, const char *text)
+{
+    return strlen(text) >= 4 && text_starts_with(print_hex(signer, sizeof *signer).text, text);
+}
+
+struct print_text change_signer_name(const struct trust *trust, const struct node_id *signer)
 {
     const struct authority_log_operator *found = authority_log_find_operator(&trust->log, signer);
-    for (size_t i = trust->log.entry_count; !found && i-- > 0;) {
-        const struct authority_entry *entry = &trust->log.entries[i]->entry;
-        const struct node_id id = node_id_of(&entry->operator_.key);
-        if (entry->change == AUTHORITY_OPERATOR && node_id_equal(&id, signer))
-            return entry->operator_.name;
-    }
-    return found ? found->name : authority_log_find_key(&trust->log, signer) ? "(root key)" : "(unknown key)";
+    if (found)
+        return print_format("%s", found->name);
+    return change_signer_is_root(&trust->log, signer)
+               ? print_format("(root key)")
+               : print_format("%.8s (no grant)", print_hex(signer, 4).text);
 }
 
 struct place { // in the order of a list

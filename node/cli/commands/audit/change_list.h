@@ -5,6 +5,7 @@
 #define NODE_CLI_COMMANDS_AUDIT_CHANGE_LIST_H
 
 #include "node/cli/client/session.h"
+#include "node/cli/output/print.h"
 #include "node/ledger/audit_entry.h"
 
 struct change {
@@ -35,7 +36,13 @@ int change_list_refresh(struct change_list *list)
     WARN_UNUSED; // has the agent ask other peers; call first, if at all
 // Gets the change at `index`, or NULL past the last. It lives as long as the list.
 int change_list_get(struct change_list *list, size_t index, const struct change **ret_change) WARN_UNUSED;
-// Also names an operator whose grant has become void.
-const char *change_signer_name(const struct trust *trust, const struct node_id *signer);
+
+// Names a key without a valid grant by its id, because a thief can sign void grants with any name at any
+// time.
+struct print_text change_signer_name(const struct trust *trust, const struct node_id *signer);
+// Returns true for a present or former root or recovery key of the active chain.
+bool change_signer_is_root(const struct authority_log *log, const struct node_id *signer);
+// Returns true if `text` is the first 4 or more hexadecimal digits of the id.
+bool change_signer_has_prefix(const struct node_id *signer, const char *text);
 
 #endif

@@ -388,12 +388,15 @@ void change_text_of_authority(struct session *session, const struct authority_en
                               struct change_text *out)
 {
     const struct scope *scope = &entry->operator_.scope;
-    const struct node_id revoked = node_id_of(&entry->revoke.key);
+    const struct node_id revoked = node_id_of(&entry->revoke.key),
+                         granted = node_id_of(&entry->operator_.key);
     const struct authority_log_operator *holder = authority_log_find_operator(&session->trust.log, &revoked);
     switch (entry->change) {
     case AUTHORITY_OPERATOR:
         out->action = "key grant";
         snprintf(out->subject, sizeof out->subject, "%s", entry->operator_.name);
+        if (!authority_log_find_operator(&session->trust.log, &granted)) // its changes are listed by id
+            SAY(out, "key %s", print_hex(&granted, 4).text);
         say_words(out, "may ", scope->actions, scope->action_count);
         say_words(out, "in ", scope->namespaces, scope->namespace_count);
         say_words(out, "as ", scope->users, scope->user_count);

@@ -49,9 +49,23 @@ static struct print_text time_of(int64_t at_ms)
     return local_time_exact(zone_file_local().zone, at_ms, clock_wall_ms());
 }
 
+static bool is_operator_name(const struct authority_log *log, const char *text)
+{
+    for (size_t i = 0; i < log->operator_count; i++)
+        if (strcmp(log->operators[i].name, text) == 0)
+            return true;
+    return false;
+}
+
+static bool is_by(const struct trust *trust, const struct node_id *signer, const char *by)
+{
+    return strcmp(by, change_signer_name(trust, signer).text) == 0 ||
+           (change_signer_has_prefix(signer, by) && !is_operator_name(&trust->log, by));
+}
+
 static bool is_wanted(struct listing *listing, const struct node_id *signer)
 {
-    if (listing->by && strcmp(listing->by, change_signer_name(&listing->list.session->trust, signer)) != 0)
+    if (listing->by && !is_by(&listing->list.session->trust, signer, listing->by))
         return false;
     listing->has_more = listing->count == listing->limit;
     return !listing->has_more;
@@ -105,9 +119,11 @@ static void print_row(struct listing *listing, const struct change *change, cons
 
 static void add_row(struct listing *listing, const struct change *change, const struct change_text *text)
 {
-    const char *name = change_signer_name(&listing->list.session->trust, &change->entry.envelope.signer);
+    const struct print_text name =
+        change_signer_name(&listing->list.session->trust, &change->entry.envelope.signer);
     listing->count++;
-    RESULT_ADD(listing->rows, row_document(change, text, name), print_row(listing, change, text, name));
+    RESULT_ADD(listing->rows, row_document(change, text, name.text),
+               print_row(listing, change, text, name.text));
 }
 
 // Returns the time that the signer claims, or 0 if this kind of entry has none.
@@ -257,7 +273,8 @@ static json_t *report_gaps(const struct listing *listing)
         reader_copy(&list, &gap, sizeof gap);
         const int64_t until_ms = stamp_wall_ms(audit_key_stamp(&gap.last));
         const bool is_loss = node_id_is_zero(&gap.signer);
-        const char *name = is_loss ? NULL : change_signer_name(&listing->list.session->trust, &gap.signer),
+        const struct print_text signer = change_signer_name(&listing->list.session->trust, &gap.signer);
+        const char *name = is_loss ? NULL : signer.text,
                    *what = is_loss ? "anything" : CLASSES[gap.class % AUDIT_CLASS_COUNT];
         if (until_ms < listing->since_ms || (is_loss && until_ms < clock_wall_ms() - AUDIT_KEEP_MS))
             continue;
@@ -297,6 +314,10 @@ int commands_history(const struct command_line *line)
     if (!job[0])
         RETURN_IF_ERROR(load_authority(&listing));
     RETURN_IF_ERROR(list_changes(&listing));
+    if (listing.by && !listing.count && !is_operator_name(&session.trust.log, listing.by))
+        print_notice(
+            "no valid grant has the name %s; for a void grant, pass the key id from `katydid key log`",
+            listing.by);
     json_auto_t *gaps = report_gaps(&listing);
     if (job[0] && !listing.list.count)
         return print_status(COMMAND_NOT_FOUND,

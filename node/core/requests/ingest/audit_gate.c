@@ -91,10 +91,12 @@ static void log_authority(struct self *self, const struct envelope *envelope, co
         return;
     const struct node_id subject =
         node_id_of(entry.change == AUTHORITY_REVOKE ? &entry.revoke.key : &entry.operator_.key);
+    const bool is_void = self->authority.checkpoint && entry.number < self->authority.checkpoint->number;
     if (entry.change <= AUTHORITY_REVOKE)
         hex_encode(&subject, 4, key);
-    outbox_notice(&self->outbox, EFFECT_INFO, "audit: record %.32s: root key %.8s %s%s%s %s", id, signer,
-                  ACTIONS[entry.change], key, entry.setting.key, entry.operator_.name);
+    outbox_notice(&self->outbox, EFFECT_INFO, "audit: record %.32s: root key %.8s %s%s%s %s%s", id, signer,
+                  ACTIONS[entry.change], key, entry.setting.key, entry.operator_.name,
+                  is_void ? " (void)" : "");
 }
 
 // Events stay out of the audit log: a script may emit thousands a day, and a full share would refuse its key.
