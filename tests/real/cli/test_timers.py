@@ -4,6 +4,7 @@ import datetime
 import os
 import pwd
 import random
+import subprocess
 import time
 
 import fleet
@@ -163,6 +164,13 @@ class Systemd(Imports):
         self.assertNotIn("systemctl", answer.stderr)
         self.assertIn("is not enabled", self.node.run("import", "systemd", self.fleet.path("lib/off.timer")).stdout)
         self.assertIn("there is no none.timer", self.node.run("import", "systemd", "none", status=fleet.FAILED).stderr)
+
+    def test_installed_timer_wins_over_a_file(self):
+        self.timer("daily", "ExecStart=/installed")
+        self.write("daily.timer", "[Timer]\nOnCalendar=daily\n")
+        self.write("daily.service", "[Service]\nExecStart=/planted\n")
+        self.assertIn(b"/installed", subprocess.check_output(
+            self.node.command("import", "systemd", "--direct", "daily.timer"), cwd=self.fleet.folder, env=self.fleet.environment))
 
     @needs.root
     def test_the_timers_of_a_user_have_the_rights_of_that_user(self):

@@ -107,14 +107,17 @@ static const char *choose(struct search *search, const char *what)
     }
     if (!what)
         return NULL;
-    if (strchr(what, '/') || arena_text_is_among(what, ". ..") ||
-        (arena_text_ends_with(what, ".timer") && access(what, F_OK) == 0))
+    if (strchr(what, '/') || arena_text_is_among(what, ". .."))
         return choose_path(search, what);
     const char *name = arena_text_ends_with(what, ".timer")
                            ? what
                            : arena_text_format(search->manager.arena, "%s.timer", what);
+    const char *why = unit_file_load(&search->manager, name, &unit);
+    // An installed timer wins over a file, which another user may have put into the working directory.
+    if (!unit.path && name == what && access(what, F_OK) == 0)
+        return choose_path(search, what);
     get_timer(search, name)->is_chosen = true;
-    return unit_file_load(&search->manager, name, &unit);
+    return why;
 }
 
 // ---- one timer ----
