@@ -220,7 +220,8 @@ static int check_permission(const struct trust *trust, const struct verified *re
         return print_failure("the agent returned job %s instead of %s; do not trust it", signed_job,
                              record->job);
     *ret_permission = permission_check_at(&trust->log, &record->envelope.signer, request, clock_wall_ms());
-    if (!permission_is_accepted(*ret_permission))
+    // The history of runs keeps a request after its key has lost the permission, so the caller judges that.
+    if (!permission_is_accepted(*ret_permission) && record->envelope.kind != ENVELOPE_RUN_REQUEST)
         return print_failure("the agent's record for %s was signed without permission (%s); do not trust it",
                              record->job, permission_text(*ret_permission));
     return COMMAND_DONE;
@@ -278,8 +279,9 @@ int trust_open_run_request(const struct trust *trust, const char *job, struct by
     ret->signer_id = record.envelope.signer;
     return permission == PERMISSION_GRANTED
                ? COMMAND_DONE
-               : print_failure("the operator who requested that run of %s is no longer authorized (%s)", job,
-                               permission_text(permission));
+               : print_failure("the operator who requested that run of %s is no longer authorized (%s); use "
+                               "`katydid run %s`",
+                               job, permission_text(permission), name_short_job(job));
 }
 
 int trust_open_pause(const struct trust *trust, const char *job, struct bytes envelope,
