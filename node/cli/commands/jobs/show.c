@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/job_selection.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
@@ -213,12 +215,31 @@ struct exporting {
     struct buffer *yaml;
 };
 
+// Fails if `apply` would refuse a restricted key's job, and with it the jobs of all others in the file.
+static int check_readable(const struct trust *trust, const struct job_view *view)
+{
+    const struct scope *scope = permission_find_scope(&trust->log, &view->signed_.signer_id);
+    if (scope && !scope_limits_jobs(scope))
+        return COMMAND_DONE;
+    const struct job_schema_context context = {.user = "", .now_ms = clock_wall_ms()};
+    CLEANUP(job_set_deinit) struct job_set set = {0};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    struct job_file_error error;
+    buffer_add_text(&yaml, "katydid: 1\njobs:\n");
+    job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), &yaml);
+    return job_set_add(&set, buffer_view(&yaml), &context, &error)
+               ? COMMAND_DONE
+               : print_failure("job %s is not valid in a job file: %s", name_short_job(view->job),
+                               error.text);
+}
+
 static int add_job(void *context, const struct job_view *view)
 {
     const struct exporting *exporting = context;
     if (!view->row)
         return job_selection_refuse(view->job);
-    if (job_view_check_supported(view) != COMMAND_DONE) {
+    if (job_view_check_supported(view) != COMMAND_DONE ||
+        check_readable(&exporting->session->trust, view) != COMMAND_DONE) {
         job_view_skip(&exporting->session->client, view->job);
         return COMMAND_DONE;
     }
