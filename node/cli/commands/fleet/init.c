@@ -7,6 +7,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/fleet/key.h"
 #include "node/cli/commands/fleet/min_version.h"
 #include "node/cli/commands/fleet/restore.h"
 #include "node/cli/commands/fleet/service.h"
@@ -164,8 +165,7 @@ static int make_all(const struct command_line *line, struct setup *setup)
     const char *login = location_user() ? location_user() : location_login();
     keystore_generate(KEYSTORE_ROOT, "root", &setup->root);
     keystore_generate(KEYSTORE_ROOT, "spare-root", &setup->spare);
-    keystore_generate(KEYSTORE_OPERATOR, name_is_valid(bytes_of_text(login)) ? login : "operator",
-                      &setup->operator_);
+    keystore_generate(KEYSTORE_OPERATOR, key_name_is_allowed(login) ? login : "operator", &setup->operator_);
     RETURN_IF_ERROR(keystore_use_agent(&setup->operator_, command_line_find(line, "ssh-key")));
     agent_keys_generate(&setup->node);
     make_genesis(setup);

@@ -9,15 +9,14 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/audit/change_list.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
-#include "proto/base/text.h"
-
-enum { KEY_ID_SIZE_MIN = 4 }; // shortest id prefix that selects an operator
+#include "proto/base/name_validation.h"
 
 static void add_list(struct buffer *out, const char *title, const char *const *words, size_t count)
 {
@@ -156,18 +155,31 @@ static int list(const struct command_line *line)
     return COMMAND_DONE;
 }
 
+bool key_name_is_allowed(const char *name)
+{
+    const bool is_like_id =
+        strlen(name) >= 8 && !name[strspn(name, "0123456789abcdef")]; // as `key list` shows
+    return name_is_valid(bytes_of_text(name)) && !is_like_id && !name_glob("*.request", name) &&
+           !name_is_listed(name, KEY_ROOT_NAME ",recovery-key");
+}
+
 const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text)
 {
-    const struct authority_log_operator *found = NULL;
+    const struct authority_log_operator *named = NULL, *by_id = NULL;
+    size_t id_count = 0;
     for (size_t i = 0; i < trust->log.operator_count; i++) {
         const struct authority_log_operator *operator_ = &trust->log.operators[i];
-        struct print_text id = print_hex(&operator_->id, sizeof operator_->id);
-        bool is_match = strcmp(operator_->name, text) == 0 ||
-                        (strlen(text) >= KEY_ID_SIZE_MIN && text_starts_with(id.text, text));
-        if (is_match && (!found || found->is_revoked))
-            found = operator_;
+        if (strcmp(operator_->name, text) == 0 && (!named || named->is_revoked))
+            named = operator_;
+        if (change_signer_has_prefix(&operator_->id, text)) {
+            by_id = operator_;
+            id_count++;
+        }
     }
-    return found;
+    if (named || id_count <= 1)
+        return named ? named : by_id;
+    print_notice("the ids of several keys begin with %s; give the operator's name", text);
+    return NULL;
 }
 
 static int check_root(const struct trust *trust, const char *path, const struct keystore_key *key)

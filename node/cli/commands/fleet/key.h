@@ -23,8 +23,11 @@ int key_replace(const struct command_line *line, bool is_recovery);
 
 #define KEY_ROOT_NAME "root-key" // stands for the root key where an operator's name is expected
 
-// Finds an operator by name or id prefix, preferring one that is not revoked. Returns NULL if there is no
-// match.
+// Returns true if a new operator may have this name: no command would take it for a root key, a key id or the
+// file of a request.
+bool key_name_is_allowed(const char *name);
+// Finds an operator by name, preferring one that is not revoked, or else by a unique id prefix. Returns NULL
+// if there is no match.
 const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text);
 
 // A loaded root key, used to sign entries that extend the verified authority log.

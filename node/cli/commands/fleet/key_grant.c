@@ -8,6 +8,8 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/commands/audit/change_list.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/options/option.h"
@@ -125,8 +127,8 @@ int key_request(const struct command_line *line)
     const char *name = command_line_argument(line, 1);
     CLEANUP(keystore_wipe) struct keystore_key key = {0};
     AUTO_FREE char *path = NULL;
-    if (!name_is_valid(bytes_of_text(name)))
-        return print_usage("`%.80s` is not a valid operator name", name);
+    if (!key_name_is_allowed(name))
+        return print_usage("`%.80s` is not a valid operator name, or is reserved; choose another", name);
     if (command_line_has(line, "ssh-key") && command_line_has(line, "passphrase"))
         return print_usage(
             "--passphrase cannot be combined with --ssh-key; protect that key with `ssh-keygen -p`");
@@ -175,6 +177,7 @@ struct granting {
     struct authority_entry entry;
     // The operator's current permissions, or NULL for a new operator
     const struct authority_log_grant *before;
+    bool is_request;
 };
 
 static int read_request(const char *path, struct key_request *ret_request)
@@ -192,6 +195,30 @@ static int read_request(const char *path, struct key_request *ret_request)
                : print_failure("%s: not a complete key request; `katydid key request NAME` prints one", path);
 }
 
+// Returns whose key the request carries, or NULL if the key is new or known by the requested name. Public
+// keys are no secret, and a request does not prove that its sender has the private key.
+static const char *find_other_holder(const struct session *session, const struct key_request *request)
+{
+    const struct authority_log *log = &session->trust.log;
+    const struct node_id id = node_id_of(&request->key);
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, &id);
+    if (operator_)
+        return strcmp(operator_->name, request->name) != 0 ? operator_->name : NULL;
+    if (change_signer_is_root(log, &id))
+        return "the fleet's owner (a root key)";
+    if (directory_find(&session->directory, &id))
+        return "a node";
+    if (authority_log_find_revocation(log, &id))
+        return "a revoked node or operator";
+    for (size_t i = 0; i < log->entry_count; i++) {
+        const struct authority_entry *entry = &log->entries[i]->entry;
+        if (memcmp(&entry->operator_.key, &request->key, sizeof request->key) == 0 &&
+            strcmp(entry->operator_.name, request->name) != 0)
+            return "another operator, whose grant is not valid";
+    }
+    return NULL;
+}
+
 static int use_request(struct granting *granting, const char *path)
 {
     struct key_request request;
@@ -199,6 +226,15 @@ static int use_request(struct granting *granting, const char *path)
     RETURN_IF_ERROR(read_request(path, &request));
     if (!hash_equal(&request.fleet.hash, &trust->log.fleet.hash))
         return print_failure("%s is a request for another fleet", path);
+    if (!key_name_is_allowed(request.name))
+        return print_failure("the operator name %s is reserved; ask for a request with another name",
+                             request.name);
+    RETURN_IF_ERROR(nodes_load(&granting->session));
+    const char *holder = find_other_holder(&granting->session, &request);
+    if (holder)
+        return print_failure(
+            "the request for %s carries the key of %s; ask for a new one from `katydid key request`",
+            request.name, holder);
     const struct authority_log_operator *same = key_find_operator(trust, request.name);
     if (same && !same->is_revoked && memcmp(&same->key, &request.key, sizeof same->key) != 0)
         return print_failure(
@@ -209,23 +245,26 @@ static int use_request(struct granting *granting, const char *path)
     return COMMAND_DONE;
 }
 
-static int use_operator(struct granting *granting, const char *name)
-{
-    const struct authority_log_operator *operator_ = key_find_operator(&granting->session.trust, name);
-    if (!operator_)
-        return print_status(COMMAND_NOT_FOUND,
-                            "%s: no such file, and no operator of that name; `katydid key list` shows them",
-                            name);
-    memcpy(granting->entry.operator_.name, operator_->name, strlen(operator_->name) + 1);
-    granting->entry.operator_.key = operator_->key;
-    return COMMAND_DONE;
-}
-
+// An operator's name wins over a file, which another user may have put into the working directory.
 static int select_operator(const struct command_line *line, struct granting *granting)
 {
     const char *target = command_line_argument(line, 1);
-    bool is_request = strcmp(target, "-") == 0 || access(target, F_OK) == 0;
-    RETURN_IF_ERROR(is_request ? use_request(granting, target) : use_operator(granting, target));
+    const struct authority_log_operator *named = key_find_operator(&granting->session.trust, target);
+    const bool is_file = strcmp(target, "-") == 0 || access(target, F_OK) == 0;
+    if (named) {
+        if (is_file)
+            print_notice("%s is an operator, so the file of that name is ignored; ./%s names the file",
+                         target, target);
+        memcpy(granting->entry.operator_.name, named->name, strlen(named->name) + 1);
+        granting->entry.operator_.key = named->key;
+    } else if (is_file) {
+        granting->is_request = true;
+        RETURN_IF_ERROR(use_request(granting, target));
+    } else {
+        return print_status(COMMAND_NOT_FOUND,
+                            "%s: no such file, and no operator of that name; `katydid key list` shows them",
+                            target);
+    }
     const struct node_id id = node_id_of(&granting->entry.operator_.key);
     const struct authority_log_operator *existing =
         authority_log_find_operator(&granting->session.trust.log, &id);
@@ -383,6 +422,19 @@ static bool changes_scope(const struct granting *granting)
     return !bytes_equal(buffer_view(&before), buffer_view(&after));
 }
 
+// A request may be granted twice, but changes no operator: its sender has chosen whom it names.
+static int check_repeated(const struct granting *granting)
+{
+    const char *name = granting->entry.operator_.name;
+    if (!granting->is_request || !granting->before)
+        return COMMAND_DONE;
+    if (changes_scope(granting) || granting->entry.operator_.not_after_ms != granting->before->not_after_ms)
+        return print_failure("the request names %s, who is an operator already; to change that operator's "
+                             "permissions, use `katydid key grant %s`",
+                             name, name);
+    return COMMAND_DONE;
+}
+
 static void granting_close(struct granting *granting)
 {
     session_close(&granting->session);
@@ -396,6 +448,7 @@ int key_grant(const struct command_line *line)
     RETURN_IF_ERROR(session_open(line, &granting.session));
     RETURN_IF_ERROR(select_operator(line, &granting));
     RETURN_IF_ERROR(read_scope(line, &granting));
+    RETURN_IF_ERROR(check_repeated(&granting));
     RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, &root));
     if (changes_scope(&granting))
         RETURN_IF_ERROR(key_sign_kept(&granting.session, &root, &granting.entry.operator_.key));

@@ -561,7 +561,13 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
 {
     struct session *session = &revoking->session;
     RETURN_IF_ERROR(session_open(line, session));
-    if (root_keys_in_force(&session->trust.log) && strcmp(command_line_argument(line, 1), KEY_ROOT_NAME) == 0)
+    const bool names_root = strcmp(command_line_argument(line, 1), KEY_ROOT_NAME) == 0;
+    const struct authority_log_operator *namesake = key_find_operator(&session->trust, KEY_ROOT_NAME);
+    if (names_root && namesake && !namesake->is_revoked) // earlier versions granted that name
+        print_notice("this concerns the root key; to revoke the operator named " KEY_ROOT_NAME
+                     ", run `katydid key revoke %s`",
+                     print_hex(&namesake->id, sizeof namesake->id).text);
+    if (names_root && root_keys_in_force(&session->trust.log))
         return key_replace(line, false);
     RETURN_IF_ERROR(select_key(line, revoking));
     if (revoking->is_revoked && !revoking->adopts)
