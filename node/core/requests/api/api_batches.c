@@ -146,11 +146,11 @@ static const char *find_failure(const struct history_item *item, const struct co
     return "";
 }
 
-// Sends one task of the chunk that the answer is about.
+// Sends one task of the current chunk.
 static void reply_task(struct api *api, const struct answer *answer, size_t place,
                        const struct history_item *item, const struct control_run *row)
 {
-    const struct job *job = jobs_find(api->jobs, answer->job);
+    const struct job *job = jobs_find(api->jobs, answer->batches->chunks[answer->batches->at].job);
     const struct definition *definition = jobs_definition(api->jobs, job);
     const struct task_list_item *task = &definition->batch.items[place - 1];
     const bool is_retry_waiting = run_reply_is_retrying(row) && reason_code(row->reason) == REASON_CLAIMED;
