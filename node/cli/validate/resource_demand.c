@@ -284,7 +284,10 @@ int demand_fit_triggers(struct session *session, struct definition *definition,
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
     if (!definition->trigger_id_count || session->has_trigger_ids)
         return COMMAND_DONE;
-    RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
+    CLEANUP(client_close) struct client client = {0}; // `apply` is still reading jobs from the first
+    if (!client_open_again(&session->client, &client))
+        return print_failure("cannot open a second connection to the agent; try again");
+    RETURN_IF_ERROR(demand_nodes_load(&client, &nodes));
     session->has_trigger_ids = true;
     for (const struct control_member *node = nodes.members; node < nodes.members + nodes.count; node++) {
         if (features_has(&node->features, FEATURES_TRIGGER_IDS))
