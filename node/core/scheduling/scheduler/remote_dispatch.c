@@ -201,11 +201,29 @@ static bool may_await_node(const struct schedule *schedule, const struct job *jo
            job->spec.fanout_kind != SPREAD_NODES && !placement_find_request(schedule->jobs, key);
 }
 
+// Returns true if an earlier run of a serial job waits for votes here. Only on this node does a run give way
+// to it.
+static bool must_give_way(const struct schedule *schedule, const struct job *job,
+                          const struct jobs_pending *pending)
+{
+    for (size_t i = 0; job->spec.is_at_most_once && !pending->key.due_ms && pending->progress.caused_ms &&
+                       i < job->pending.count;
+         i++) {
+        const struct jobs_pending *other = &job->pending.items[i];
+        if (!other->key.due_ms && attempt_awaits_votes(&other->progress) &&
+            schedule_is_before(job, other, pending))
+            return definition_parallel_count(jobs_definition(schedule->jobs, job)) == 1 &&
+                   placement_allows(schedule->jobs, &pending->key, &schedule->self->id);
+    }
+    return false;
+}
+
 enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, struct job *job,
                                                  const struct jobs_pending *pending)
 {
     struct node_id node = schedule->self->id;
-    if (pending->is_placed && jobs_runs_on(schedule->jobs, job, &node))
+    if ((pending->is_placed || must_give_way(schedule, job, pending)) &&
+        jobs_runs_on(schedule->jobs, job, &node))
         return REMOTE_DISPATCH_HERE;
     const struct placement_request request = {.key = &pending->key};
     if (placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt)) {

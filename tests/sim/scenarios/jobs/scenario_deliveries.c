@@ -45,6 +45,7 @@ struct trial {
     struct hash causes[COUNT_MAX]; // in the order in which they were first written
     size_t count;
     bool had_offline_node;
+    const struct sim_node *failing; // where every first attempt fails, or NULL
 };
 
 static void on_write(struct sim_witness *witness, const struct sim_node *node,
@@ -66,9 +67,9 @@ static void on_frame(struct sim_witness *witness, const struct sim_node *node, c
 static void on_start(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
                      const struct ledger_occurrence *occurrence)
 {
-    (void)node;
-    run->work.exit_code = CONTAINER_OF(witness, struct trial, witness)->job.retry_times &&
-                          run->start.attempt == 1 && occurrence->cause.b[0] < 32;
+    const struct trial *trial = CONTAINER_OF(witness, struct trial, witness);
+    run->work.exit_code = trial->job.retry_times && run->start.attempt == 1 &&
+                          (occurrence->cause.b[0] < 32 || node == trial->failing);
 }
 
 static void begin(struct trial *trial, uint64_t seed)
@@ -287,6 +288,26 @@ static bool run_combination(uint64_t seed)
     return is_right;
 }
 
+// The voters restart, so that several claims wait for votes. Then the owner fails, and hands them to others.
+static void voted_requests_keep_their_order_on_another_executor(void **state)
+{
+    (void)state;
+    struct trial trial = {.job = job_for(AT_MOST_ONCE)};
+    trial.job.retry_times = 1;
+    trial.job.retry_delay_ms = 2000;
+    begin(&trial, 1);
+    post_many(&trial, 40);
+    for (size_t i = 0; i < PEER_COUNT; i++) {
+        sim_node_kill_network(trial.sim->nodes[i]);
+        sim_run(trial.sim, SECONDS(2));
+    }
+    sim_run(trial.sim, SECONDS(20));
+    trial.failing = scenario_owner(trial.sim, "job");
+    assert_int_equal(drain(trial.sim), 0);
+    assert_true(has_run_all(&trial, 1, false));
+    sim_free(trial.sim);
+}
+
 static void every_request_runs_once_and_in_order(void **state)
 {
     (void)state;
@@ -444,6 +465,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_request_runs_once_and_in_order),
+        cmocka_unit_test(voted_requests_keep_their_order_on_another_executor),
         cmocka_unit_test(only_a_full_share_refuses_and_a_cancellation_frees_it),
         cmocka_unit_test(failed_read_does_not_hide_orphaned_requests),
         cmocka_unit_test(debounce_and_throttle_see_beyond_a_page),
