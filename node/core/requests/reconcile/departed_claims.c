@@ -78,13 +78,30 @@ static const struct directory_node *find_departed(const struct ingest *ingest, c
                      : directory_find(&ingest->self->directory, &due->runs[due->run_count - 1].executor);
 }
 
+static bool is_foreign_task(const struct ingest *ingest, const struct attempts_key *key)
+{
+    return run_target_of(&key->target) != RUN_ANY_NODE && !node_id_equal(&key->target, &ingest->self->id);
+}
+
+static bool has_restarted(const struct ingest *ingest, const struct history_run *run)
+{
+    const uint64_t generation = node_id_equal(&run->executor, &ingest->self->id)
+                                    ? ingest->self->generation
+                                    : fleet_generation(ingest->fleet, &run->executor);
+    return run->generation && run->generation < generation;
+}
+
 // Returns true for an open claim of a deleted job, or of a removed trigger if the owner does not track it.
 static bool is_left_over(const struct ingest *ingest, const struct history_item *due)
 {
     const struct job *job = jobs_find_incarnation(ingest->jobs, due->job, due->incarnation);
     const struct attempts_key *key = &due->key;
-    if (history_status(due) != LEDGER_OPEN || !due->run_count ||
-        (run_target_of(&key->target) != RUN_ANY_NODE && !node_id_equal(&key->target, &ingest->self->id)))
+    if (history_status(due) != LEDGER_OPEN || !due->run_count)
+        return false;
+    // Another node closes its own task, unless it may have lost the claim with its disk.
+    if (is_foreign_task(ingest, key) && !(run_target_of(&key->target) == RUN_ONE_NODE &&
+                                          (fleet_is_offline(ingest->fleet, &key->target) ||
+                                           has_restarted(ingest, &due->runs[due->run_count - 1]))))
         return false;
     if (!job || !job->row) {
         const struct table_job *row = jobs_row(ingest->jobs, due->job);
@@ -101,17 +118,17 @@ static enum ledger_status judge_left_over(const struct ingest *ingest, const str
 {
     enum ledger_status status = LEDGER_MISSED;
     for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
-        const uint64_t generation = node_id_equal(&run->executor, &ingest->self->id)
-                                        ? ingest->self->generation
-                                        : fleet_generation(ingest->fleet, &run->executor);
         const int64_t claimed_ms =
             run->claimed_ms > ingest->self->wall_ms + CLOCK_FAR_MS ? 0 : run->claimed_ms;
         if (answer_is_live(answer, &run->run) || runs_has(ingest->runs, &run->run))
             return LEDGER_OPEN;
-        if (fleet_is_offline(ingest->fleet, &run->executor) ||
-            (run->generation && run->generation < generation))
+        const bool is_offline = fleet_is_offline(ingest->fleet, &run->executor),
+                   may_start = ingest->self->wall_ms < MAX_OF(due->key.due_ms, claimed_ms) + START_MS;
+        if (is_foreign_task(ingest, &due->key) && (is_offline || may_start))
+            return LEDGER_OPEN;
+        if (is_offline || has_restarted(ingest, run))
             status = LEDGER_LOST;
-        else if (ingest->self->wall_ms < MAX_OF(due->key.due_ms, claimed_ms) + START_MS)
+        else if (may_start)
             return LEDGER_OPEN;
     }
     return status;
@@ -181,4 +198,4 @@ const struct inquiry_rule CLAIM_RULE = {ask_fleet,
                                         .patience_count = UINT32_MAX,
                                         .parallel_count = 1,
                                         .wait_min_ms = RETRY_MS,
-                                        .wait_max_ms = RETRY_MS};
+                                        .wait_max_ms = 40 * RETRY_MS};

@@ -6,6 +6,7 @@
 #include "tests/sim/world/sim_report.h"
 
 #include "node/core/fleet/state/clone_state.h"
+#include "node/io/store/schema.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/record/definition.h"
@@ -280,7 +281,7 @@ static void older_of_two_clones_stays_active(void **state)
 static int count_results(const struct sim_node *node)
 {
     sqlite3_stmt *statement;
-    const char *text = "SELECT count(*) FROM item WHERE kind = ?1";
+    const char *text = "SELECT count(*) FROM item WHERE kind = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK;
     assert_int_equal(sqlite3_prepare_v2(node->disk.database.connection, text, -1, &statement, NULL),
                      SQLITE_OK);
     sqlite3_bind_int(statement, 1, ENVELOPE_RESULT);
