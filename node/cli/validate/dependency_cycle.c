@@ -205,16 +205,29 @@ bool cycle_needs_table(const struct session *session, const struct definition *d
            (find_undated_kind(definition) && voter_list_current(&session->trust.log).count);
 }
 
+struct table_reader {
+    struct cycle *cycle;
+    const struct session *session;
+};
+
 static int add_view(void *context, const struct job_view *view)
 {
-    cycle_add(context, &view->signed_.definition);
-    find_or_add(context, view->job)->is_stored = true;
+    const struct table_reader *reader = context;
+    const struct node_id *signer = &view->signed_.signer_id;
+    const struct scope *scope = permission_find_scope(&reader->session->trust.log, signer);
+    const struct authority_log_operator *user = reader->session->signer.operator_;
+    cycle_add(reader->cycle, &view->signed_.definition);
+    struct cycle_job *job = find_or_add(reader->cycle, view->job);
+    job->is_stored = true;
+    // A restricted key's guarantee is no veto on the jobs of others.
+    job->is_at_most_once &=
+        (scope && !scope_limits_jobs(scope)) || (user && node_id_equal(&user->id, signer));
     return COMMAND_DONE;
 }
 
 int cycle_add_table(struct cycle *cycle, struct session *session)
 {
-    return job_view_each(&session->client, &session->trust, add_view, cycle);
+    return job_view_each(&session->client, &session->trust, add_view, &(struct table_reader){cycle, session});
 }
 
 int cycle_refuse(const char *job, const char *path)

@@ -76,6 +76,10 @@ class Commands(voter_case.VoterCase):
             self.assert_refused(words, "set", "plain", *options.split(), status=fleet.USAGE)
             for command in ("check", "apply"):
                 self.assert_refused(words, command, self.job_file(f"{keys}, guarantee: at-most-once"))
+        guest = self.nas.operator("guest", "--namespace", "lab")
+        self.nas.run("--operator", guest, "add", "lab/follower", "--after", "main/watcher", *JOB)
+        self.nas.add("watcher", "--member", "dead", "--", "true")  # a restricted key has no veto
+        self.nas.run("rm", "lab/follower", "watcher")
         chain = ("after: j1, guarantee: at-most-once", "after: j2")
         for command in ("check", "apply"):
             self.assert_refused("j0 cannot depend on j2", command, self.job_file(*chain, "member: dead"))

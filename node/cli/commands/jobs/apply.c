@@ -396,13 +396,14 @@ static int check_cycles(struct plan *plan)
     if (!needs_table)
         return COMMAND_DONE;
     int status = cycle_add_table(&cycle, &plan->session);
-    for (size_t i = 0; i < plan->set.job_count; i++)
-        cycle_add(&cycle, &plan->set.jobs[i].definition);
+
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_PRUNED)
             cycle_remove(&cycle, plan->steps[i].job);
+        else if (plan->steps[i].wanted && plan->steps[i].kind != STEP_UNCHANGED)
+            cycle_add(&cycle, &plan->steps[i].wanted->definition);
     for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++)
-        if (cycle_find(&cycle, plan->steps[i].job, chain))
+        if (plan->steps[i].kind != STEP_UNCHANGED && cycle_find(&cycle, plan->steps[i].job, chain))
             status = cycle_refuse(plan->steps[i].job, chain);
         else if (plan->steps[i].kind != STEP_UNCHANGED || plan->totals[STEP_PRUNED])
             cycle_notice_missing(&cycle, plan->steps[i].job);
