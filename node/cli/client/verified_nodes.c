@@ -202,11 +202,19 @@ bool nodes_are_partial(const struct session *session)
     return self && self->is_attached;
 }
 
+int nodes_refuse_listed(const char *name)
+{
+    return print_failure(
+        "the agent lists %s, but its signed records do not match; try again, or use another peer", name);
+}
+
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)
 {
     struct node_id id = {{0}};
     RETURN_IF_ERROR(find_id(session, text, &id));
     *ret_node = directory_find(&session->directory, &id);
+    if (*ret_node && !matches_node(&id, (*ret_node)->name, text))
+        return nodes_refuse_listed(text);
     if (!*ret_node && nodes_are_partial(session))
         return print_status(COMMAND_NOT_FOUND,
                             "this worker knows no node named %s; use a peer from `katydid members`", text);
@@ -287,6 +295,10 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
 int nodes_sign_edit(struct session *session, const struct directory_node *node, struct node_record record)
 {
     const struct public_key *own = find_own_key(&session->trust.log, node);
+    if (nodes_is_outdated(session, node))
+        return print_failure("the agent lacks the expulsion or the labels of %s that you have seen; use "
+                             "another peer, or remove %s/versions if that change is void",
+                             node->name, session->trust.keys);
     if (!own)
         return print_failure(
             "a stolen key may have chosen the runner key of %s, and the original is unknown; "

@@ -72,4 +72,7 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
 bool nodes_list_kept(const struct directory *directory, const struct node_id *inviter,
                      const struct invite *invite, struct buffer *out) WARN_UNUSED;
 
+// Prints that the agent's unsigned list of members contradicts the node's records. Returns COMMAND_FAILED.
+int nodes_refuse_listed(const char *name);
+
 #endif

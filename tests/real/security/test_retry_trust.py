@@ -1,10 +1,14 @@
 # test_retry_trust.py - `retry` signs what an agent reports, so it must not sign what the operator did not ask for.
+import contextlib
 import os
+import re
 import socket
 import threading
 
 import fleet
 import fleet_case
+
+MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
 
 
 def relay(source, target, old=b"", new=b""):
@@ -45,6 +49,41 @@ class Retry(fleet_case.FleetCase):
             finally:
                 os.rename(path + "2", path)
         self.assertIn("a run of evil instead of good", answer.stderr)
+
+    def test_node_under_a_false_name_is_not_signed_for(self):
+        self.fleet.join("two", self.node)
+        path = os.path.join(self.node.directory, "control")
+        os.rename(path, path + "2")
+
+        def forward(source, target, kinds, is_request):
+            with contextlib.suppress(OSError), source.makefile("rb") as frames:
+                while size := frames.read(4):
+                    frame = frames.read(int.from_bytes(size, "little"))
+                    if is_request:
+                        kinds.append(frame[:2])
+                    elif kinds[-1] == MEMBERS_REQUEST:
+                        frame = re.sub(b"one|two", lambda name: b"two" if name[0] == b"one" else b"one", frame)
+                    target.sendall(size + frame)
+                target.shutdown(socket.SHUT_WR)
+
+        def serve():
+            with contextlib.suppress(OSError):
+                while True:
+                    with listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as agent:
+                        agent.connect(path + "2")
+                        kinds = [None]
+                        threading.Thread(target=forward, args=(client, agent, kinds, True), daemon=True).start()
+                        forward(agent, client, kinds, False)
+
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(path)
+            listener.listen()
+            threading.Thread(target=serve, daemon=True).start()
+            try:
+                for command in ("label", "two", "db=yes"), ("exec", "-n", "--node", "t*", *fleet.USER, "--", "true"):
+                    self.assertIn("signed records do not match", self.node.run(*command, status=fleet.FAILED).stderr)
+            finally:
+                os.rename(path + "2", path)
 
     def test_event_that_the_job_does_not_accept_is_not_passed_on(self):
         self.node.add("deploy", "--event", "push", "--event-from", "nodes", "--", "false")

@@ -153,6 +153,7 @@ class Gate(fleet_case.FleetCase):
 
     def test_no_copy_goes_to_a_node_whose_change_is_hidden(self):
         self.hide("label one trusted=no")
+        self.assertIn("you have seen", self.node.run("label", "one", "site=a", status=fleet.FAILED).stderr)
         self.assertIn("you have seen", self.node.run("cp", *fleet.USER, __file__, ":" + self.fleet.path("to"), status=fleet.FAILED).stderr)
 
     def test_outdated_job(self):

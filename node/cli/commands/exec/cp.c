@@ -67,9 +67,7 @@ static int seal_to_nodes(void *context, struct session *session, const struct de
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
         const struct directory_node *entry = directory_find(&session->directory, &node->id);
         if (!entry || !directory_node_is_selected(entry, definition))
-            return print_failure(
-                "the agent lists %s, but its signed records do not match; try again, or use another peer",
-                node->name);
+            return nodes_refuse_listed(node->name);
         if (definition->node[0] && entry->has_lost_name)
             print_notice("several nodes are called %s; see `katydid status`", node->name);
         else if (copy_key_pair(&copying->key, session, &node->id, node->name, &keys[seal->count]) ==

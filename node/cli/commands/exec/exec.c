@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/queues.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/commands/exec/exec_report.h"
@@ -227,6 +228,19 @@ static int follow(struct session *session, struct exec_report *report, struct at
     return COMMAND_DONE;
 }
 
+// The agent has listed the nodes, and their ids will be signed in place of the selectors.
+static int check_listed(struct session *session, const struct definition *definition,
+                        const struct exec_nodes *nodes)
+{
+    RETURN_IF_ERROR(nodes_load(session));
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct directory_node *entry = directory_find(&session->directory, &nodes->items[i].id);
+        if (!entry || !directory_node_is_selected(entry, definition))
+            return nodes_refuse_listed(nodes->items[i].name);
+    }
+    return COMMAND_DONE;
+}
+
 // Checks the definition against the fleet, and lists its nodes.
 static int select_nodes(const struct command_line *line, struct session *session, struct arena *arena,
                         struct definition *definition, struct exec_nodes *nodes)
@@ -237,6 +251,8 @@ static int select_nodes(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(node_selection_widen(session, definition));
     RETURN_IF_ERROR(transient_run_fit(session, definition, arena));
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
+    if (nodes->is_listed)
+        RETURN_IF_ERROR(check_listed(session, definition, nodes));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
     return COMMAND_DONE;
