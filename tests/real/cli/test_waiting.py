@@ -5,11 +5,9 @@ import subprocess
 import fleet
 import fleet_case
 import released
-import suite
 
 
 class Waiting(fleet_case.FleetCase):
-    @suite.slow
     def test_every_wait_ends_in_a_mixed_fleet(self):
         new = self.fleet.node("new")
         new.init(*released.ANY_VERSION)
