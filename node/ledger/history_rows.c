@@ -182,12 +182,12 @@ static void merge_record(struct history *history, const struct ledger_result *pa
     const uint64_t hash = attempts_key_hash(page->occurrence.job, page->occurrence.incarnation, &key);
     if (!hash_index_get(&history->record_index, hash)) {
         *APPEND(history->records, history->record_count, history->record_capacity) =
-            (struct history_record){0};
+            (struct history_record){.is_paced = true, .is_excused = true};
         hash_index_put(&history->record_index, hash, history->record_count);
     }
     struct history_record *record = &history->records[hash_index_get(&history->record_index, hash) - 1];
-    record->is_paced |= page->is_paced;
-    record->is_excused |= page->status == LEDGER_SKIPPED;
+    record->is_paced &= page->is_paced;
+    record->is_excused &= page->status == LEDGER_SKIPPED;
     record->deadline_ms = MAX_OF(record->deadline_ms, page->deadline_ms);
     for (size_t i = 0, at; i < page->absent_count && record->count < LIMIT_MEMBER_COUNT_MAX; i++)
         if (!sorted_find(SORTED(record->nodes, record->count, sorted_by_node), &page->absent[i], &at))

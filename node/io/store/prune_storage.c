@@ -34,11 +34,17 @@ enum {
                               " AND c.count > 1 AND NOT EXISTS (SELECT 1 FROM item e WHERE "                 \
                               "e.job = c.job AND e.last >= c.last AND e." SCHEMA_IS_NO_CLAIM ")") ")"
 
+// True if the numbered item `i` is a page of a run record, which lasts as long as the tasks of its nodes.
+#define IS_RUN_RECORD                                                                                        \
+    "(" SCHEMA_IS_RESULT " AND status IN (3, 4) AND EXISTS (SELECT 1 FROM item t WHERE t.cause = i.cause "   \
+    "AND +t.job = i.job AND NOT " SCHEMA_IS_NUMBERED_TASK " AND t.target != x''))"
+static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in IS_RUN_RECORD");
+
 // True if item `i` shows that a stored event or run request has been handled. A numbered task does not,
 // because the record of its whole run does.
 #define ANSWERS_CAUSE                                                                                        \
     "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
-    ") AND NOT " SCHEMA_IS_NUMBERED_TASK ")"
+    ") AND (NOT " SCHEMA_IS_NUMBERED_TASK " OR " IS_RUN_RECORD "))"
 
 // True if waiting work may depend on item `i`, according to its job's hold. `among` is a condition on
 // items `e` that holds for all `i`, and bounds the search.

@@ -18,6 +18,7 @@ enum inquiry_kind {
     INQUIRY_JOB_CLAIMS,     // has a departed node left claims of this job that no owner looks after?
     INQUIRY_CLAIM,          // does any node know the outcome of such a claim?
     INQUIRY_RUN_RECORD,     // which nodes have yet to begin their task of a run on every node?
+    INQUIRY_OWN_TASKS,      // which run records name this node?
     INQUIRY_EXPIRED_RUN,    // which nodes of this run record have dropped its event?
     INQUIRY_UPSTREAM,       // which results of this job have the nodes of its downstream jobs missed?
     INQUIRY_REMOVED,        // do the last due times of a removed trigger have their records?
@@ -58,6 +59,7 @@ struct inquiry_queue { // of one kind
 };
 
 struct inquiry_survey {                 // what reconcile/reconciler.h has last seen
+    uint64_t returned_ms;               // monotonic time at which this node last noticed its return
     uint64_t scan_ms;                   // monotonic time of the next look at all nodes
     uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
     size_t departed_count;

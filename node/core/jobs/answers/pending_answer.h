@@ -188,8 +188,9 @@ struct answer {
     int64_t at_ms;
     uint32_t limit;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
-    bool without_jobs; // for a STATUS request
-    bool is_overview;  // see control_request.overview
+    bool only_replicas; // like `replicas`, but also for a job that runs on every node
+    bool without_jobs;  // for a STATUS request
+    bool is_overview;   // see control_request.overview
     // For a COUNTS request: the jobs are taken from the disk's list, and that list may go on
     bool lists_disk, has_more_jobs;
     bool is_unsynced; // for a LEAVE, PUT or EMIT request: other nodes have not confirmed their copies

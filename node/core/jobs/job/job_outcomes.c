@@ -460,6 +460,16 @@ static bool is_owed(const struct job_node_outcomes *node, const struct job_owed_
     return task->at_ms > node->seen.at_ms && task->cause != node->seen.cause;
 }
 
+// A task that was merely skipped makes up for no other that was missed.
+static void add_seen(struct job *job, const struct job_owed_task *task, const struct event_row *row)
+{
+    struct job_node_outcomes *node = get_node(job, &row->signer);
+    const struct job_owed_task *missed = outcomes_find_missed(job, node, task->at_ms);
+    if (task->at_ms >= node->seen.at_ms &&
+        !(row_status(row) == LEDGER_SKIPPED && missed && missed->cause != task->cause))
+        node->seen = *task;
+}
+
 void outcomes_add_task_row(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
@@ -469,8 +479,8 @@ void outcomes_add_task_row(const struct jobs *jobs, const struct event_row *row)
     struct job_owed_task task = {MIN_OF(row_written_ms(row), jobs->self->wall_ms),
                                  .cause = bytes_load(of->cause.b, 8),
                                  .schedule_version = of->schedule_version, .trigger = of->trigger};
-    if (node_id_equal(&of->target, &row->signer) && task.at_ms >= get_node(job, &of->target)->seen.at_ms)
-        get_node(job, &of->target)->seen = task;
+    if (node_id_equal(&of->target, &row->signer))
+        add_seen(job, &task, row);
     for (size_t i = 0; row_is_run_record(row) && !of->due_ms && row_status(row) == LEDGER_MISSED &&
                        i < row->is.result.absent_count;
          i++) {

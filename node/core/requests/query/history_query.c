@@ -12,6 +12,7 @@ struct answer *query_start(struct ingest *ingest, struct effect_query filter, en
         .kind = CONTROL_RUNS, .job = filter.job, .run = "", .local = reach == QUERY_LOCAL};
     struct answer *answer = answer_new(ingest->answers, ANSWER_NO_CLIENT, &request);
     answer->is_about_own_tasks = reach == QUERY_OWN_TASKS;
+    answer->only_replicas = reach == QUERY_REPLICAS;
     answer->on_done = on_done;
     answer->context = context;
     filter.job = answer->job;

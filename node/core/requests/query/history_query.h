@@ -10,6 +10,7 @@ struct ingest;
 
 enum query_reach {
     QUERY_LOCAL,     // this node's disk only
+    QUERY_REPLICAS,  // also the job's replicas
     QUERY_FLEET,     // every node that may know more
     QUERY_OWN_TASKS, // like QUERY_FLEET, about this node's own tasks, for which even a worker may ask
 };

@@ -148,9 +148,10 @@ static struct message_query message_of(const struct answer *answer, const struct
 static void forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
 {
     const struct message_query message = message_of(answer, query);
-    const struct job *job = answer->replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
+    const struct job *job =
+        answer->replicas || answer->only_replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
     struct owner_rank replicas = {0};
-    if (job && job->row && !job->spec.is_per_node)
+    if (job && job->row && (!job->spec.is_per_node || answer->only_replicas))
         owner_rank(ingest->jobs, job, NULL, 0, &replicas);
     query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }

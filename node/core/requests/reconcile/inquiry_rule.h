@@ -61,11 +61,13 @@ struct node_id *inquiry_find_expected(const struct ingest *ingest, const struct 
                                       const struct inquiry_cause *cause, size_t *ret_count);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, REMOVED_RULE,
-    SUMMARY_RULE, SUMMARY_SEARCH_RULE, RUN_RECORD_RULE, EXPIRED_RUN_RULE, UPSTREAM_RULE, LATE_TASKS_RULE;
+    SUMMARY_RULE, SUMMARY_SEARCH_RULE, RUN_RECORD_RULE, EXPIRED_RUN_RULE, OWN_TASKS_RULE, UPSTREAM_RULE,
+    LATE_TASKS_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
 void departed_claims_survey(struct ingest *ingest);
 void missed_upstream_survey(struct ingest *ingest);
+void record_reader_survey(struct ingest *ingest);
 void expired_work_survey(struct ingest *ingest);
 // These two look at what has expired in the span (`since_ms`, `until_ms`] of wall time.
 void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms);

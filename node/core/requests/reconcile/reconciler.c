@@ -28,6 +28,7 @@ static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
     [INQUIRY_SUMMARY] = &SUMMARY_RULE,
     [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
     [INQUIRY_RUN_RECORD] = &RUN_RECORD_RULE,
+    [INQUIRY_OWN_TASKS] = &OWN_TASKS_RULE,
     [INQUIRY_EXPIRED_RUN] = &EXPIRED_RUN_RULE,
     [INQUIRY_LATE_TASKS] = &LATE_TASKS_RULE,
     [INQUIRY_UPSTREAM] = &UPSTREAM_RULE,
@@ -216,5 +217,6 @@ void reconciler_survey(struct ingest *ingest)
     if (fleet_scan_is_due(ingest->fleet, &ingest->self->inquiries.survey.scan_ms)) {
         departed_claims_survey(ingest);
         missed_upstream_survey(ingest);
+        record_reader_survey(ingest);
     }
 }

@@ -8,8 +8,9 @@
 //   departed_claims.c     a node claimed the run and left for good
 //   removed_triggers.c    the trigger was removed before its due times had a record
 //   unrecorded_causes.c   a cause can no longer run, and has no record. Such causes are found by:
-//     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
+//     open_joins.c          its join has waited for longer than history is kept (in causes)
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
+//     record_reader.c       it expired while this node was offline (in runs)
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //

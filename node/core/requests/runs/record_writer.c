@@ -4,6 +4,7 @@
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/lost_requests.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
@@ -103,6 +104,8 @@ static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inqui
         record.occurrence.target = row_record_page(first / LEDGER_ABSENT_COUNT_MAX);
         const struct occurrence_id id = occurrence_id_of(&record.occurrence);
         record.run = run_id_of(&id, &ingest->self->id, record.generation, 1);
+        record.cause_record =
+            first ? (struct bytes){0} : cause_find_record(ingest->sources, &draft->run.key); // for `retry`
         record.absent = absent + first;
         record.absent_count = MIN_OF(count - first, (size_t)LEDGER_ABSENT_COUNT_MAX);
         ledger_writer_write_result(ingest->ledger, &record);

@@ -20,6 +20,7 @@
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/history_query.h"
 #include "node/core/requests/query/peer_query.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/misfire_catch_up.h"
 #include "node/ledger/history_node_runs.h"
 #include "node/ledger/occurrence_id.h"
@@ -154,6 +155,10 @@ enum ledger_status tally_absent_status(const struct ingest *ingest, const struct
 {
     const struct table_job *row = jobs_row(ingest->jobs, task->job);
     if (row && table_job_deleted_ms(row, task->incarnation) < task->deadline_ms)
+        return LEDGER_CANCELLED;
+    const struct job *job = task->deadline_ms && !task->key.due_ms ? find_job(ingest, task) : NULL;
+    if (job && recovery_cancels_cause(ingest->schedule, job, stamp_of_wall_ms(history_time_ms(task))) &&
+        !recovery_cancels_cause(ingest->schedule, job, stamp_of_wall_ms(task->deadline_ms)))
         return LEDGER_CANCELLED;
     return task->is_excused ? LEDGER_SKIPPED : LEDGER_MISSED;
 }
@@ -296,7 +301,7 @@ struct run_task tally_task(const struct ingest *ingest, const struct history_ite
         return task;
     task.is_offline = fleet_is_offline(ingest->fleet, node);
     if (fleet_is_expelled(ingest->fleet, node))
-        task.status = LEDGER_LOST;
+        task.status = row->is_derived ? tally_absent_status(ingest, row) : LEDGER_LOST;
     else if (row->is_derived && !task.is_offline && ingest->self->wall_ms > tally_deadline_ms(ingest, row) &&
              !may_deliver(ingest, node))
         task.status = tally_absent_status(ingest, row);

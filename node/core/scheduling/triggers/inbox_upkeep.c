@@ -267,6 +267,12 @@ bool inbox_upkeep_receive(struct deliveries *deliveries, const struct node_id *f
     return true;
 }
 
+bool inbox_upkeep_has_open(const struct deliveries *deliveries, const struct job *job)
+{
+    const struct inbox *inbox = inbox_find(deliveries, inbox_id_of(job, inbox_webhook_source(job)));
+    return inbox && (inbox_has_open(inbox) || deliveries->self->now_ms < inbox->sync.pull_ms);
+}
+
 const char *inbox_upkeep_find_lines(const struct deliveries *deliveries)
 {
     for (size_t i = 0; i < deliveries->count; i++)

@@ -16,6 +16,9 @@ void inbox_upkeep_on_job(struct deliveries *deliveries, const struct job *job);
 // Handles MESSAGE_INBOX. Returns false if it is malformed.
 bool inbox_upkeep_receive(struct deliveries *deliveries, const struct node_id *from, struct bytes body);
 
+// Returns true if requests to the job's webhook may still start a run on this node.
+bool inbox_upkeep_has_open(const struct deliveries *deliveries, const struct job *job);
+
 // Returns the name of a job whose stream has lines that wait on this node, or NULL.
 const char *inbox_upkeep_find_lines(const struct deliveries *deliveries);
 

@@ -193,6 +193,62 @@ static void missed_run_outlasts_a_change_of_labels(void **state)
     scenario_end(sim);
 }
 
+static void count_missed(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count +=
+        reply->kind == CONTROL_REPLY_RUN && !reply->is.run.is_task && reply->is.run.status == LEDGER_MISSED;
+}
+
+static void missed_run_outlasts_pruning_and_an_expulsion(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    job.keep_runs = 2;
+    struct sim *sim = begin_without_n3(3, &job);
+    for (size_t i = 0; i < 5; i++)
+        emit(sim, "go", HOURS(3));
+    sim_run(sim, MINUTES(70));
+    scenario_expel(sim->nodes[0], sim->nodes[2]);
+    size_t missed_count = 0;
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = WORK[0], .limit = 9},
+                     count_missed, &missed_count);
+    assert_int_equal(missed_count, 5);
+    scenario_end(sim);
+}
+
+static void cancelled_run_is_not_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without_n3(3, &EVERYWHERE);
+    emit(sim, "go", MINUTES(1));
+    scenario_cancel(sim->nodes[0], "work");
+    bring_back_after(sim, MINUTES(10));
+    assert_one_run(sim, LEDGER_CANCELLED, 3);
+    scenario_end(sim);
+}
+
+// At least one of the absent peers is no replica.
+static void returning_peer_follows_its_missed_task(void **state)
+{
+    (void)state;
+    static const struct definition_trigger FAILURE = {
+        .kind = DEFINITION_AFTER, .jobs = WORK, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
+    for (size_t absent = 1; absent < 5; absent++) {
+        struct sim *sim = begin(5, &EVERYWHERE);
+        scenario_define(sim->nodes[0],
+                        &(struct sim_job){.name = "fix", .waits = &FAILURE, .spread = DEFINITION_SPREAD_ALL});
+        sim_run(sim, SECONDS(10));
+        sim_node_power_cut(sim->nodes[absent]);
+        emit(sim, "go", SECONDS(30));
+        sim_run(sim, MINUTES(6));
+        sim_node_switch_on(sim->nodes[absent]);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "fix"), 1);
+        scenario_end(sim);
+    }
+}
+
 static void each_of_many_offline_workers_gets_a_record(void **state)
 {
     (void)state;
@@ -333,6 +389,9 @@ int main(void)
         cmocka_unit_test(request_for_an_offline_worker_is_missed),
         cmocka_unit_test(event_for_an_offline_worker_is_missed),
         cmocka_unit_test(missed_run_outlasts_a_change_of_labels),
+        cmocka_unit_test(missed_run_outlasts_pruning_and_an_expulsion),
+        cmocka_unit_test(cancelled_run_is_not_missed),
+        cmocka_unit_test(returning_peer_follows_its_missed_task),
         cmocka_unit_test(each_of_many_offline_workers_gets_a_record),
         cmocka_unit_test(request_for_a_node_in_a_partition_is_not_missed),
         cmocka_unit_test(request_for_an_excluded_node_is_missed),
