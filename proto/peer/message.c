@@ -538,18 +538,19 @@ void message_forwarded_health_encode(const struct node_id *worker, const struct 
 
 // ---- queries and their replies ----
 
-static void optional_filter(struct wire *wire, struct message_query *query)
+static bool optional_filter(struct wire *wire, struct message_query *query)
 {
     const struct bytes rest = wire->reader.rest;
     const bool is_known = rest.size >= 1 + NODE_ID_SIZE + 8 + 8 && rest.data[0] < RUN_FILTER_COUNT;
     if (wire->out ? !query->filter.kind && !query->known_digest && !query->subscribes : !is_known)
-        return;
+        return false;
     WIRE_NUMBER(wire, query->filter.kind, 1);
     WIRE_BYTES(wire, query->filter.node.b);
     WIRE_NUMBER(wire, query->filter.value, 8);
     WIRE_NUMBER(wire, query->known_digest, 8);
     if (query->filter.kind == RUN_FILTER_ROOT)
         WIRE_NUMBER(wire, query->filter.last, 8);
+    return true;
 }
 
 static void history_query(struct wire *wire, struct message_query *query)
@@ -562,17 +563,22 @@ static void history_query(struct wire *wire, struct message_query *query)
     WIRE_NUMBER(wire, query->until_ms, 8);
     WIRE_NUMBER(wire, query->limit, 4);
     wire_bool(wire, &query->failed);
-    if (query->type == MESSAGE_QUERY_RUNS)
-        optional_filter(wire, query);
+    if (query->type == MESSAGE_QUERY_RUNS && !optional_filter(wire, query))
+        return;
     const bool has_target = wire->out ? query->subscribes || !node_id_is_zero(&query->target)
                                       : wire->reader.rest.size >= NODE_ID_SIZE;
-    if (has_target && (query->type == MESSAGE_QUERY_DUE || query->type == MESSAGE_QUERY_CAUSE))
+    if (query->type == MESSAGE_QUERY_DUE || query->type == MESSAGE_QUERY_CAUSE) {
+        if (!has_target)
+            return;
         WIRE_BYTES(wire, query->target.b);
+    }
     const struct bytes rest = wire->reader.rest; // a subscription follows all optional fields, even zero ones
-    if (wire->out ? !query->subscribes : rest.size < 1 + 8 || rest.data[0] != 1)
+    const bool has_digest = query->type != MESSAGE_QUERY_RUNS; // whose filter has it
+    if (wire->out ? !query->subscribes : rest.size < 1 + 8U * has_digest || rest.data[0] != 1)
         return;
     wire_bool(wire, &query->subscribes);
-    WIRE_NUMBER(wire, query->known_digest, 8);
+    if (has_digest)
+        WIRE_NUMBER(wire, query->known_digest, 8);
 }
 
 static void counts_query(struct wire *wire, struct message_query *query)
