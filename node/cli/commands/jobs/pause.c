@@ -33,6 +33,7 @@ struct change { // one command on all the jobs that its arguments select
     const char *done;        // "paused", "resumed" or "removed"
     bool needs_only_names;   // see job_view.h
     struct pause pause;      // the options of `pause`
+    struct buffer lifted;    // owned; for `resume`, the ids of the pauses that it ends
     json_t *results;         // owned; one object per signed record
     struct dropped *dropped; // owned; for `rm`, one per name
 };
@@ -41,6 +42,7 @@ static void change_deinit(struct change *change)
 {
     free(change->dropped);
     free(change->is_held);
+    buffer_deinit(&change->lifted);
     json_decref(change->results);
     job_selection_deinit(&change->names);
     session_close(&change->session);
@@ -191,6 +193,7 @@ static int resume_job(struct change *change, const struct job_view *view)
     // unreachable. If the job has no other pause, the resume therefore lists the id of the job's definition,
     // which ends any automatic pause.
     const struct definition *definition = &view->signed_.definition;
+    buffer_add(&change->lifted, ids, count * sizeof *ids);
     const bool is_held = change->is_held[change->at];
     if (count == 0 && (is_held || definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = view->signed_.id.hash;
@@ -204,9 +207,14 @@ static int resume_job(struct change *change, const struct job_view *view)
 // Fails if a job still has a pause, as when the agent's reply had no space for all of them.
 static int check_resumed(void *context, const struct job_view *view)
 {
-    (void)context;
-    if (view->row && view->row->pause_count)
-        return print_failure("%s has further pauses; repeat `katydid resume`", name_short_job(view->job));
+    const struct change *change = context;
+    struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX];
+    size_t count = 0;
+    if (view->row)
+        RETURN_IF_ERROR(collect_pauses(&change->session, view, ids, &count));
+    for (size_t i = 0; i < count; i++)
+        if (!change->lifted.size || !memmem(change->lifted.data, change->lifted.size, &ids[i], sizeof *ids))
+            return print_failure("%s has further pauses; repeat `katydid resume`", name_short_job(view->job));
     return COMMAND_DONE;
 }
 
@@ -223,7 +231,7 @@ int commands_resume(const struct command_line *line)
     if (change.session.is_printing)
         return COMMAND_DONE;
     return job_view_each_of(&change.session.client, &change.session.trust, &change.names, check_resumed,
-                            NULL);
+                            &change);
 }
 
 // Names the jobs that refer to the removed job by name.
