@@ -14,6 +14,7 @@
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/requests/api/chunk_tally.h"
 #include "node/core/requests/api/status_problems.h"
 #include "node/core/requests/clock/clock_jump.h"
 #include "proto/local/runner_frame.h"
@@ -179,9 +180,18 @@ static void reply_status(struct api *api, struct answer *answer)
     answer_finish(api->answers, answer, problems.count ? 1 : 0);
 }
 
+static bool has_batches(const struct jobs *jobs)
+{
+    for (size_t i = 0; i < jobs->count; i = jobs_skip_quiet(jobs, i + 1))
+        if (chunk_tally_applies(jobs->items[i]))
+            return true;
+    return false;
+}
+
 void api_status_done(struct api *api, struct answer *answer)
 {
-    if (answer->stage == ANSWER_FOLDING || answer->local || answer->without_jobs || answer->is_own_only)
+    if (answer->stage == ANSWER_FOLDING || answer->local || answer->without_jobs || answer->is_own_only ||
+        !has_batches(api->jobs))
         reply_status(api, answer);
     else
         api_batches_find_failed(api, answer);
