@@ -206,6 +206,8 @@ uint32_t cause_rate(const struct jobs *jobs, const struct job *job, uint16_t tri
 
 size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms)
 {
+    if (trigger >= job->trigger_count)
+        return 0;
     size_t count = count_finished(job, trigger, since_ms).count;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];

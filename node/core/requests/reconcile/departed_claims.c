@@ -126,9 +126,9 @@ static enum ledger_status judge_left_over(const struct ingest *ingest, const str
                    may_start = ingest->self->wall_ms < MAX_OF(due->key.due_ms, claimed_ms) + START_MS;
         if (is_foreign_task(ingest, &due->key) && (is_offline || may_start))
             return LEDGER_OPEN;
-        if (is_offline || has_restarted(ingest, run))
+        if (is_offline || is_foreign_task(ingest, &due->key))
             status = LEDGER_LOST;
-        else if (may_start)
+        else if (may_start && !has_restarted(ingest, run))
             return LEDGER_OPEN;
     }
     return status;

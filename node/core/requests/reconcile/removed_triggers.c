@@ -176,6 +176,8 @@ static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inqui
     if (former.spec.is_per_node ? !jobs_runs_on(ingest->jobs, &former, &of->target)
                                 : run_target_of(&of->target) != RUN_ANY_NODE)
         return INQUIRY_SETTLED;
+    if (former.spec.is_per_node) // before that, this node may not have been selected
+        gap->after_ms = MAX_OF(gap->after_ms, stamp_wall_ms(definition.nodes_since));
     const struct zone *zone = due_needs_zone(&definition)
                                   ? zones_find(ingest->self, definition.zone, &(const char *){0})
                                   : zone_utc();

@@ -142,10 +142,12 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)
 {
     const struct job *job = find_job(ingest, run);
-    const int64_t deadline_ms = firing_of(ingest, run).deadline_ms;
+    const struct firing firing = firing_of(ingest, run);
+    const int64_t deadline_ms = firing.deadline_ms;
     if (!run->deadline_ms)
         return deadline_ms;
-    if (!job) // no further task starts
+    // No further task starts, also for a due time of a concurrent edit that has lost
+    if (!job || (run_kind_of_key(&run->key) == RUN_CALENDAR && firing.scope == ON_ONE_NODE))
         return 0;
     return run_version_is_of_schedule(job, &run->key) ? run->deadline_ms
                                                       : MIN_OF(run->deadline_ms, deadline_ms);
