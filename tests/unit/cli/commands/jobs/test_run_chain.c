@@ -30,6 +30,12 @@ void __wrap_client_send(struct client *client, const struct control_request *req
     client->reply_count = 0;
 }
 
+void __wrap_changes_await(struct client *client, uint64_t since_ms);
+void __wrap_changes_await(struct client *client, uint64_t since_ms)
+{
+    (void)client, (void)since_ms;
+}
+
 // Answers each request with the next row given to will_return().
 bool __wrap_client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
 bool __wrap_client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply)
