@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/scope_match.h"
 #include "crdt/voter_list.h"
 #include "node/calendar/due_times.h"
 #include "node/cli/client/job_view.h"
