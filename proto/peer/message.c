@@ -536,8 +536,6 @@ void message_forwarded_health_encode(const struct node_id *worker, const struct 
     (void)message_health_encode(report, 1, out);
 }
 
-// ---- queries and their replies ----
-
 static bool optional_filter(struct wire *wire, struct message_query *query)
 {
     const struct bytes rest = wire->reader.rest;
