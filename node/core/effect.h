@@ -150,11 +150,6 @@ enum effect_query_kind {
     // and a list with struct tombstone_answer for `job` in the incarnation `from`, and the root time
     // `since_ms`
     EFFECT_QUERY_JOIN,
-    // Returns the outcomes of `job` and `target` from about `since_ms` on whose root may have the time
-    // `root_ms`
-    EFFECT_QUERY_ROOT,
-    // The same for all targets, with claims and the rows of EFFECT_QUERY_CAUSE
-    EFFECT_QUERY_ROOT_TASKS,
     // Returns about `limit` outcomes of whole runs of `job` that were written in [since_ms, until_ms], oldest
     // first. A seek row (ledger/history_seek.h) has the `since_ms` of the next page as `next_ms`, or 0.
     EFFECT_QUERY_ENDED,
@@ -223,7 +218,6 @@ struct effect_query {
     struct run_filter filter; // turns EFFECT_QUERY_RUNS into a seek, which needs until_ms
     struct bytes ids; // record ids of HASH_SIZE bytes each, for EFFECT_QUERY_RECORDS and EFFECT_QUERY_MISSING
     uint32_t from;
-    int64_t root_ms;
     // Time range of the query, where 0 means unbounded. EFFECT_QUERY_IDS and EFFECT_QUERY_DIGESTS count their
     // time windows back from until_ms.
     int64_t since_ms, until_ms;

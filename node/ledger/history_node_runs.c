@@ -36,6 +36,8 @@ static void add_derived(struct history *history, const struct history_item *like
                                .is_excused = like->is_excused,
                                .is_derived = true};
     row.key.target = target;
+    if (!hash_is_zero(&like->retry)) // it stands for the first round
+        row.root.round = (struct ledger_round){0};
     memcpy(row.job, like->job, sizeof row.job);
     *APPEND(history->items, history->count, history->capacity) = row;
 }

@@ -132,7 +132,10 @@ bool history_page_is_crowded(const struct history_page *page)
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    int64_t last_ms = of->due_ms ? row_last_due_ms(row) : row_written_ms(row);
+    const struct ledger_round *round = row_round(row);
+    int64_t last_ms = round->number ? round->time_ms
+                      : of->due_ms  ? row_last_due_ms(row)
+                                    : row_written_ms(row);
     bool is_inside = of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, least_cutoff_ms(page));
     if (is_inside && run_target_of(&of->target) == RUN_ONE_NODE)
         add_task(page, *of, MIN_OF(last_ms, page->until_ms), source);

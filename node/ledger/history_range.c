@@ -107,7 +107,7 @@ static bool takes_precedence(const struct history_item *a, const struct history_
 
 static void raise_skip(struct history_item *single, const struct history_item *range)
 {
-    if (range->skip <= single->skip)
+    if (range->skip <= single->skip || single->root.round.number)
         return;
     single->skip = range->skip;
     single->skipped_by = range->skipped_by;
@@ -176,10 +176,12 @@ static void remove_marked(struct history *history)
 {
     size_t kept = 0;
     for (size_t i = 0; i < history->count; i++) {
-        if (history->items[i].count)
+        if (history->items[i].count) {
             history->items[kept++] = history->items[i];
-        else
-            free(history->items[i].reason);
+            continue;
+        }
+        history_drop_attempts(&history->items[i]);
+        free(history->items[i].reason);
     }
     history->count = kept;
     hash_index_deinit(&history->index);
@@ -189,9 +191,10 @@ static void remove_marked(struct history *history)
 // record is rewritten as more due times are skipped.
 static bool contains(const struct history_item *range, const struct history_item *due)
 {
-    return !due->run_count && range->count > due->count && range->skip >= due->skip &&
-           range->key.due_ms <= due->key.due_ms && range->last_due_ms >= due->last_due_ms &&
-           overlap(range, due) && hash_equal(&range->key.cause, &due->key.cause);
+    return !due->run_count && !due->root.round.number && range->count > due->count &&
+           range->skip >= due->skip && range->key.due_ms <= due->key.due_ms &&
+           range->last_due_ms >= due->last_due_ms && overlap(range, due) &&
+           hash_equal(&range->key.cause, &due->key.cause);
 }
 
 // Removes each row of skipped due times that lies entirely within a longer one. It is safe to mark rows as
@@ -277,15 +280,6 @@ void history_isolate(struct history *history, size_t first, history_find_trigger
     remove_marked(history);
 }
 
-static void drop_runs(struct history_item *due)
-{
-    for (size_t i = 0; i < due->run_count; i++)
-        free(due->runs[i].reason);
-    free(due->runs);
-    due->runs = NULL;
-    due->run_count = due->run_capacity = 0;
-}
-
 // Trims a row to the window and returns the number of due times left in it.
 static uint64_t clip(struct history_item *due, const struct due *trigger, int64_t after_ms, int64_t until_ms)
 {
@@ -305,7 +299,7 @@ void history_clip(struct history *history, history_find_trigger *find_trigger, c
         struct history_item *due = &history->items[i];
         due->count = clip(due, due->count > 1 ? find_trigger(context, due) : NULL, after_ms, until_ms);
         if (!due->count)
-            drop_runs(due);
+            history_drop_attempts(due);
     }
     remove_marked(history);
 }
@@ -316,7 +310,7 @@ void history_keep(struct history *history, history_filter *is_kept, const void *
         if (is_kept(context, due))
             continue;
         due->count = 0;
-        drop_runs(due);
+        history_drop_attempts(due);
     }
     remove_marked(history);
 }
@@ -326,7 +320,7 @@ void history_keep(struct history *history, history_filter *is_kept, const void *
 bool history_never_ran(const struct history_item *due)
 {
     bool ran = due->skip == LEDGER_OPEN || due->count == 0 || run_kind_of_key(&due->key) != RUN_CALENDAR ||
-               due->is_task || due->task_count;
+               due->is_task || due->task_count || due->root.round.number;
     for (size_t i = 0; i < due->run_count; i++)
         ran |= due->runs[i].status != LEDGER_OPEN || history_may_have_executed(due, &due->runs[i]);
     return !ran;
@@ -363,8 +357,8 @@ static void extend_range(struct history_item *range, struct history_item *due)
     range->count += due->count;
     range->at_ms = MAX_OF(range->at_ms, due->at_ms);
     range->skip_holders &= due->skip_holders;
-    drop_runs(range);
-    drop_runs(due);
+    history_drop_attempts(range);
+    history_drop_attempts(due);
     free(due->reason);
 }
 

@@ -9,6 +9,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+void history_drop_attempts(struct history_item *row)
+{
+    while (row->run_count)
+        free(row->runs[--row->run_count].reason);
+    while (row->other_count)
+        free(row->others[--row->other_count].reason);
+    free(row->runs);
+    free(row->others);
+    free(row->later_reason);
+    row->later_reason = NULL;
+    row->runs = row->others = NULL;
+    row->run_capacity = row->other_capacity = 0;
+}
+
 void history_deinit(struct history *history)
 {
     for (size_t i = 0; i < history->record_count; i++)
@@ -16,11 +30,8 @@ void history_deinit(struct history *history)
     free(history->records);
     hash_index_deinit(&history->record_index);
     for (size_t i = 0; i < history->count; i++) {
-        struct history_item *due = &history->items[i];
-        for (size_t k = 0; k < due->run_count; k++)
-            free(due->runs[k].reason);
-        free(due->runs);
-        free(due->reason);
+        history_drop_attempts(&history->items[i]);
+        free(history->items[i].reason);
     }
     free(history->items);
     hash_index_deinit(&history->index);
@@ -157,7 +168,6 @@ static void apply_skip(struct history *history, const struct event_row *row, uin
     if (ledger_root_is_zero(&due->root))
         due->root = skip->root;
     due->triggered_ms = earlier_ms(due->triggered_ms, skip->triggered_ms);
-    due->was_withheld |= reason_code(skip->reason) == REASON_UPSTREAM_TASK_NOT_OK;
     if (!attempts_is_provisional(skip->reason))
         drop_provisional(due);
     else if (due->run_count || (due->skip != LEDGER_OPEN && !attempts_is_provisional(due->reason)))
@@ -237,6 +247,8 @@ void history_add_holder(struct history *history, const struct node_id *source, c
 // the attempt is assigned again after a restart, takeover or dispatch.
 static int64_t own_time_ms(const struct history_item *due)
 {
+    if (!hash_is_zero(&due->retry))
+        return due->root.round.time_ms;
     if (due->key.due_ms || !due->run_count)
         return due->key.due_ms ? due->key.due_ms : due->at_ms;
     int64_t first_ms = INT64_MAX;
@@ -308,7 +320,7 @@ bool history_is_same_run(const struct history_item *a, const struct history_item
 static bool may_have_tasks(const struct history_item *row)
 {
     const enum reason_code code = reason_code(row->reason);
-    return row->run_count || row->is_derived || code == REASON_EXPIRED_WHILE_OFFLINE ||
+    return row->run_count || row->other_count || row->is_derived || code == REASON_EXPIRED_WHILE_OFFLINE ||
            code == REASON_VERSION_UNUSABLE;
 }
 

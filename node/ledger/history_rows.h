@@ -51,6 +51,11 @@ struct history_item {
     struct ledger_root root;  // as stored in its records; see ledger_root_of()
     struct history_run *runs; // owned, sorted by attempt, then run id
     size_t run_count, run_capacity;
+    struct history_run *others; // owned; the attempts of the rounds that do not decide
+    size_t other_count, other_capacity;
+    uint16_t later_round;    // the latest round, if an earlier one decides; otherwise 0
+    char *later_reason;      // owned; how that round has ended, or NULL
+    struct hash retry;       // the request of the round that decides, or zero; set by history_merge_rounds()
     enum ledger_status skip; // status of the skip record, or LEDGER_OPEN if there is none
     char *reason;            // owned; the skip record's reason
     struct node_id skipped_by;
@@ -59,10 +64,9 @@ struct history_item {
     int64_t at_ms;
     int64_t triggered_ms;  // the earliest `triggered_ms` of its records, or 0 if none has one
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
-    bool was_withheld; // a skip record says that the upstream task had not succeeded; a run may have followed
-    bool is_derived;   // no record stands behind this row (history_node_runs.h)
-    int64_t deadline_ms; // of a derived row, from its run record, or 0
-    bool is_excused;     // that record says that the job was paused
+    bool is_derived;       // no record stands behind this row (history_node_runs.h)
+    int64_t deadline_ms;   // of a derived row, from its run record, or 0
+    bool is_excused;       // that record says that the job was paused
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
@@ -90,6 +94,7 @@ struct history {
 };
 
 void history_deinit(struct history *history);
+void history_drop_attempts(struct history_item *row);
 // Adds a claim, result or skip record that is stored on node `source`. Other kinds of rows are ignored.
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source);
 // Notes that `source` stores every record that has been added from `like`.
@@ -102,6 +107,15 @@ void history_sort_by_run(struct history *history);
 bool history_is_same_run(const struct history_item *a, const struct history_item *b);
 // Returns the key of the run that the row belongs to. Its target is zero.
 struct attempts_key history_run_key(const struct history_item *row);
+
+// --- rounds (history_rounds.c) ---
+
+// Gives the rows of retries the key of the run that they repeat, and keeps one row for each task: its
+// success, else a round in progress, else its latest failure. Drops the rounds after `last_round`. Call it
+// before history_split() and history_group_nodes().
+void history_merge_rounds(struct history *history, uint16_t last_round);
+// Returns the latest round of a row and its tasks, counted from 1. The history must be sorted.
+uint16_t history_round(const struct history_item *row);
 
 // --- ranges: several due times covered by one skip record (history_range.c) ---
 

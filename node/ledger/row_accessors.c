@@ -60,14 +60,16 @@ struct ledger_root row_root(const struct event_row *row)
     struct ledger_root root = ledger_root_of(
         row->kind == EVENT_ROW_RESULT ? &row->is.result.root : &row->is.skip.root, run->due_ms);
     root.lineage = ledger_lineage_after(run->job, root.lineage, &run->cause);
+    root.round = (struct ledger_round){0};
     return root;
 }
 
-struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence)
+const struct ledger_round *row_round(const struct event_row *row)
 {
-    const struct ledger_root root = row_root(row);
-    const bool is_per_node = row_is_summary(row) || run_target_of(&occurrence->target) != RUN_ANY_NODE;
-    return occurrence_id_as_upstream(occurrence, &root, is_per_node);
+    assert(row_occurrence(row));
+    if (row->kind == EVENT_ROW_CLAIM)
+        return &row->is.claim.root.round;
+    return row->kind == EVENT_ROW_RESULT ? &row->is.result.root.round : &row->is.skip.root.round;
 }
 
 uint64_t row_digest(const struct hash *record, uint32_t index)

@@ -47,10 +47,9 @@ const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 struct bytes row_cause_record(const struct event_row *row); // of a claim, result or skip; may be empty
 // Returns the root that a result or skip record passes downstream: that of its first run, if it has several.
 struct ledger_root row_root(const struct event_row *row);
-// Returns occurrence_id_as_upstream() of `occurrence`, one of those in a result or skip record.
-struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence);
-bool row_is_summary(const struct event_row *row);     // see struct ledger_result
-int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
+const struct ledger_round *row_round(const struct event_row *row); // of a claim, result or skip record
+bool row_is_summary(const struct event_row *row);                  // see struct ledger_result
+int64_t row_last_due_ms(const struct event_row *row);              // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
 int64_t row_written_ms(const struct event_row *row);
 // Returns the status of a result or skip record, and LEDGER_OPEN for other rows.

@@ -179,16 +179,16 @@ const char *run_text_of_reply(const struct control_run *row)
 }
 
 // Returns 0 for a task of a sharded or rolling run (it may have to
-// wait for other tasks), a backfill (late by design), and a task's pending retry or a failed retry (reported
-// as such instead).
+// wait for other tasks), a backfill or further round (late by design), and a task's pending retry or a failed
+// retry (reported as such instead).
 int64_t run_reply_late_ms(const struct control_run *row, int64_t now_ms)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
     const bool is_backfill =
         reason_find(row->reason, REASON_BACKFILL) ||
         (!control_run_is_calendar(row) && row->claimed_ms > row->due_ms + RUN_LATE_MS && row->attempt == 1);
-    if (!row->has_run || (row->is_task && !row->is_per_node) || row->count > 1 || is_backfill ||
-        (row->is_task && run_reply_is_retrying(row)) ||
+    if (!row->has_run || (row->is_task && !row->is_per_node) || row->count > 1 || row->round > 1 ||
+        is_backfill || (row->is_task && run_reply_is_retrying(row)) ||
         (row->attempt > 1 && ledger_status_is(row->status, LEDGER_IS_FAILURE)))
         return 0;
     return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);

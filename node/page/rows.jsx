@@ -8,7 +8,7 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, stateOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,reason,reason_code,claimed,started,ended,is_task,task_count,duplicate_of";
+export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,round,reason,reason_code,claimed,started,ended,is_task,task_count,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
@@ -28,7 +28,7 @@ export async function loadRunsBackTo(isEnough, parameters, signal) {
 const remarkOf = (run, node) => [
     node && run.node && run.node !== node && `on ${run.node}, after an attempt here`,
     run.count > 1 && count(run.count, "due time"),
-    run.manual_retry && "manual retry",
+    run.manual_retry && (run.round > 1 ? `manual retry, round ${run.round}` : "manual retry"),
     run.duplicate_of && "duplicate run",
     (run.outcome || run.task_count) && run.reason_code !== "voted" && run.reason,
 ].filter(Boolean).join("; ");

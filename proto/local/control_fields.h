@@ -44,6 +44,7 @@
 
 // enum control_request_kind says which fields each request uses.
 #define CONTROL_REQUEST_FIELDS(FIELD) \
+    FIELD(1200, BOOL, omits_later_rounds, NULL) /* lists a run as it stood in the round that has `run` */ \
     FIELD(1, RANGE, kind, NULL, enum control_request_kind, CONTROL_STATUS, CONTROL_AUDIT) \
     FIELD(2, JOB, job, NULL) \
     FIELD(3, TEXT, run, NULL) /* a run id or a prefix of one, in hexadecimal, or "" */ \
@@ -329,6 +330,12 @@
     FIELD(22, TEXT, trigger_text, NULL) /* "" for a manual run, or if the schedule has been replaced */ \
     FIELD(20, ID, cause, NULL, hash) \
     FIELD(210, ROOT, root, NULL, 211) /* of the first run, if this row covers several */ \
+    FIELD(1200, RANGE, round, "round", uint16_t, 0, UINT16_MAX) /* 1, or more after a `katydid retry` */ \
+    /* With `trigger`, `cause` and `root`, these name the run in a retry (struct ledger_round). */ \
+    FIELD(1201, U64, schedule_version, NULL) \
+    FIELD(1202, BOOL, has_due_time, NULL) \
+    FIELD(1203, ID, root_request, NULL, hash) \
+    FIELD(1204, RANGE, root_scope, NULL, uint8_t, 0, UINT8_MAX) \
     FIELD(24, PART, usage, NULL, ledger_usage, Usage) \
     FIELD(800, CONTENT, files, "files_bytes", 801) /* what the run has collected */ \
     FIELD(802, CONTENT, task_index, NULL, 803) /* lists what its tasks have collected */ \

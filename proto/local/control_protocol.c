@@ -277,8 +277,8 @@ bool control_run_is_calendar(const struct control_run *run)
 
 bool control_run_is_retry(const struct control_run *run)
 {
-    return run->trigger == UINT16_MAX && !ledger_root_is_zero(&run->root) &&
-           !hash_equal(&run->root.cause, &run->cause);
+    return run->round > 1 || (run->trigger == UINT16_MAX && !ledger_root_is_zero(&run->root) &&
+                              !hash_equal(&run->root.cause, &run->cause));
 }
 
 int64_t control_run_took_ms(const struct control_run *run)

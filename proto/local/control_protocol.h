@@ -408,7 +408,7 @@ int64_t control_run_took_ms(const struct control_run *run);
 // Returns true if the row is of calendar due times, which have no cause. A row that only counts dropped
 // events also has this form.
 bool control_run_is_calendar(const struct control_run *run);
-// Returns true if `katydid retry` requested the run, which then has the root of another run.
+// Returns true if `katydid retry` has started a further round, or a run of its own with the root of another.
 bool control_run_is_retry(const struct control_run *run);
 
 #endif

@@ -76,8 +76,6 @@ enum message_type {
     MESSAGE_QUERY_OUTPUT,
     MESSAGE_QUERY_EVENT_LOG,
     // With a zero cause, this is a barrier: the reply confirms that the records sent before it are stored.
-    // With a `first_segment` of 1, it also asks for the job's records from `since_ms` on whose root has the
-    // time `until_ms`. Version 1.0 ignores that.
     MESSAGE_QUERY_CAUSE,
     MESSAGE_QUERY_STATUS,    // asks for the last outcome of each job that the receiver owns
     MESSAGE_QUERY_QUEUE,     // asks for the receiver's running and waiting runs

@@ -294,6 +294,7 @@
         "{ok:number} ok[, {failed:number} failed][, {unfinished:number} did not finish]" \
         "[, {open:number} in progress][, {offline:number} offline]") \
     ROW(TASK_NODE_OFFLINE, OTHER, "the node is offline") \
+    ROW(ROUND_NOT_RUN, OTHER, "round {round:number} was {outcome}[: {cause:reason}]") \
     ROW(TASK_NOT_STARTED, OTHER, "the node has no record of this run") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
     ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \

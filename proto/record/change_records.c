@@ -175,6 +175,8 @@ static void request_write(const void *in, struct arena *scratch, void *message)
     (void)scratch;
     if (request->action == RUN_REQUEST_RUN && run_request_changes_command(request))
         ((Katydid__Change__RunRequest *)message)->action = WIRE_RUN_CHANGED;
+    if (!request->root.round.number)
+        ((Katydid__Change__RunRequest *)message)->round = NULL;
 }
 
 static void request_check(struct codec *codec, void *out)
@@ -216,6 +218,9 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_WORD(14, struct run_request, user),
     CODEC_INSTANT(210, struct run_request, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct run_request, root.cause),
+    CODEC_ID_OR_ZERO(510, struct run_request, root.request),
+    CODEC_NUMBER(512, struct run_request, root.scope, 0, UINT8_MAX),
+    CODEC_PART_OR_NONE(513, struct run_request, root.round, &ledger_round_record),
     CODEC_TEXTS(212, struct run_request, context, context_count, RUN_REQUEST_CONTEXT_COUNT_MAX,
                 (LIMIT_UPSTREAM_COUNT_MAX + 1) * NAME_JOB_SIZE),
     CODEC_IDS(213, struct run_request, done, done_count, LIMIT_TARGET_COUNT_MAX),

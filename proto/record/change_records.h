@@ -99,8 +99,8 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     struct bytes data; // passed to the command like the data of an event
     // If not 0, `data` is only the hash of a payload of this size. Nodes of 1.0 can thus pass the record on.
     uint64_t payload_bytes;
-    // For `katydid retry`, the root of the run that this one repeats. Otherwise zero, and the fields below
-    // are unset.
+    // For `katydid retry`, the root of the run that this one repeats; without a round, the retry is a run of
+    // its own. Otherwise zero, and the fields below are unset.
     struct ledger_root root;
     // "NAME=VALUE" entries for the variables that told that run why it ran, such as KATYDID_DUE. They hold
     // only names, ids and times. The runner fills in an empty KATYDID_FILE or KATYDID_BOOT itself.

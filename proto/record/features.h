@@ -36,6 +36,7 @@ struct definition;
 #define FEATURES_TOPICS        "topics"        // since 1.2: message_query.subscribes
 
 #define FEATURES_TRIGGER_IDS "trigger-ids" // since 1.2: definition.trigger_ids
+#define FEATURES_ROUNDS      "rounds"      // since 1.2: struct ledger_round
 
 enum {
     FEATURES_COUNT_MAX = 32,

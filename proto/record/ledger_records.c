@@ -80,6 +80,58 @@ bool ledger_root_is_targeted(const struct ledger_root *root)
     return !hash_is_zero(&root->request);
 }
 
+enum { SCOPE_BY_TIME, SCOPE_LOCAL, SCOPE_SHARED };
+
+bool ledger_root_is_local(const struct ledger_root *root)
+{
+    return root->scope == SCOPE_BY_TIME ? !root->time_ms : root->scope == SCOPE_LOCAL;
+}
+
+void ledger_root_set_local(struct ledger_root *root, bool is_local)
+{
+    root->scope = is_local == !root->time_ms ? SCOPE_BY_TIME : is_local ? SCOPE_LOCAL : SCOPE_SHARED;
+}
+
+struct ledger_occurrence ledger_round_run(const struct ledger_round *round,
+                                          const struct ledger_occurrence *own)
+{
+    struct ledger_occurrence run = *own;
+    if (!round->number)
+        return run;
+    run.schedule_version = round->schedule_version;
+    run.trigger = round->trigger;
+    run.due_ms = round->has_due_time ? round->time_ms : 0;
+    run.cause = round->cause;
+    return run;
+}
+
+static void ledger_check_round(struct codec *codec, void *out)
+{
+    const struct ledger_round *round = out;
+    codec_check(codec, round->has_due_time || !hash_is_zero(&round->cause));
+    codec_check(codec, round->trigger < LIMIT_TRIGGER_COUNT_MAX ||
+                           (round->trigger == UINT16_MAX && !round->has_due_time));
+}
+
+static const struct codec_field ROUND_FIELDS[] = {
+    CODEC_NUMBER(1, struct ledger_round, number, 2, UINT16_MAX),
+    CODEC_COUNTER(2, struct ledger_round, schedule_version),
+    CODEC_NUMBER(3, struct ledger_round, trigger, 0, UINT16_MAX),
+    CODEC_ID_OR_ZERO(4, struct ledger_round, cause),
+    CODEC_NUMBER(5, struct ledger_round, time_ms, 1, LIMIT_WALL_MS_MAX),
+    CODEC_ANY(6, struct ledger_round, has_due_time),
+};
+const struct codec_record ledger_round_record = {CODEC_ROWS(ROUND_FIELDS, struct ledger_round),
+                                                 .read = ledger_check_round};
+
+// Checks that only a manual run is a further round.
+static void ledger_check_root(struct codec *codec, const struct ledger_root *root,
+                              const struct ledger_occurrence *own)
+{
+    codec_check(codec, !root->round.number ||
+                           (own->trigger == UINT16_MAX && !own->due_ms && !hash_is_zero(&own->cause)));
+}
+
 int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index)
 {
     return claim->occurrence.due_ms + (int64_t)(index * claim->step_ms);
@@ -207,6 +259,7 @@ static void ledger_check_range(struct codec *codec, const struct ledger_occurren
 static void ledger_check_claim(struct codec *codec, void *out)
 {
     const struct ledger_claim *claim = out;
+    ledger_check_root(codec, &claim->root, &claim->occurrence);
     ledger_check_range(codec, &claim->occurrence, claim->count, claim->step_ms);
 }
 
@@ -218,6 +271,8 @@ static void ledger_write_claim(const void *in, struct arena *scratch, void *mess
     (void)scratch;
     if (ledger_epoch_compare(&claim->prev_epoch, &none) == 0)
         out->follows = NULL;
+    if (!claim->root.round.number)
+        out->round = NULL;
 }
 
 static const struct codec_field CLAIM_FIELDS[] = {
@@ -243,6 +298,8 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_claim, root.request),
     CODEC_ANY(511, struct ledger_claim, root.lineage),
+    CODEC_NUMBER(512, struct ledger_claim, root.scope, 0, UINT8_MAX),
+    CODEC_PART_OR_NONE(513, struct ledger_claim, root.round, &ledger_round_record),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
                                           .read = ledger_check_claim, .write = ledger_write_claim};
@@ -273,6 +330,7 @@ static void ledger_read_result(struct codec *codec, void *out)
 {
     const Katydid__Ledger__Result *in = codec->message;
     struct ledger_result *result = out;
+    ledger_check_root(codec, &result->root, &result->occurrence);
     ledger_check_range(codec, &result->occurrence, result->count, result->step_ms);
     codec_check(codec,
                 !values_find_malformed(result->values) && (result->count == 1 || !result->values.size));
@@ -292,6 +350,8 @@ static void ledger_write_result(const void *in, struct arena *scratch, void *mes
     (void)scratch;
     if (memcmp(&result->usage, &(struct ledger_usage){0}, sizeof result->usage) == 0)
         out->usage = NULL;
+    if (!result->root.round.number)
+        out->round = NULL;
     out->n_late_ms = out->n_took_ms = result->count > 1 ? result->count - 1 : 0;
     // Dropping const is safe, because packing only reads
     out->late_ms = (uint32_t *)(uintptr_t)result->late_ms;
@@ -335,6 +395,8 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
     CODEC_ANY(511, struct ledger_result, root.lineage),
+    CODEC_NUMBER(512, struct ledger_result, root.scope, 0, UINT8_MAX),
+    CODEC_PART_OR_NONE(513, struct ledger_result, root.round, &ledger_round_record),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
     CODEC_NUMBER(801, struct ledger_result, files.size_bytes, 0, CONTENT_SIZE_MAX),
@@ -351,10 +413,18 @@ LEDGER_LIST(result, RESULT);
 static void ledger_check_skip(struct codec *codec, void *out)
 {
     const struct ledger_skip *skip = out;
+    ledger_check_root(codec, &skip->root, &skip->occurrence);
     codec_check(codec, skip->last_due_ms >= skip->occurrence.due_ms);
     uint64_t length_ms = (uint64_t)(skip->last_due_ms - skip->occurrence.due_ms);
     codec_check(codec, (skip->count == 1) == (length_ms == 0) && skip->count - 1 <= length_ms);
     codec_check(codec, skip->count == 1 || hash_is_zero(&skip->occurrence.cause));
+}
+
+static void ledger_write_skip(const void *in, struct arena *scratch, void *message)
+{
+    (void)scratch;
+    if (!((const struct ledger_skip *)in)->root.round.number)
+        ((Katydid__Ledger__Skip *)message)->round = NULL;
 }
 
 static const struct codec_field SKIP_FIELDS[] = {
@@ -369,10 +439,12 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_skip, root.request),
     CODEC_ANY(511, struct ledger_skip, root.lineage),
+    CODEC_NUMBER(512, struct ledger_skip, root.scope, 0, UINT8_MAX),
+    CODEC_PART_OR_NONE(513, struct ledger_skip, root.round, &ledger_round_record),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };
 static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),
-                                         .read = ledger_check_skip};
+                                         .read = ledger_check_skip, .write = ledger_write_skip};
 
 LEDGER_LIST(skip, SKIP);
 

@@ -60,6 +60,21 @@ struct ledger_occurrence {
     struct hash cause; // id of the run request, hash of the trigger event, or zero
 };
 
+// The run that a `katydid retry` repeats. The retry is scheduled, voted on and guarded against replay as a
+// manual run, under its request. Its outcomes count for this run.
+struct ledger_round {
+    uint64_t schedule_version; // this, `cause` and `trigger` are those of the run's occurrence
+    struct hash cause;
+    int64_t time_ms; // the run's due time, or else the time under which the history lists it
+    uint16_t trigger;
+    uint16_t number; // from 2 on; 0 in the first round, where all fields are zero
+    bool has_due_time;
+};
+extern const struct codec_record ledger_round_record;
+// Returns the occurrence for which a record of `own` counts: the same task of the repeated run, or `own`.
+struct ledger_occurrence ledger_round_run(const struct ledger_round *round,
+                                          const struct ledger_occurrence *own);
+
 // The run that began a chain of dependent runs. Every run of the chain carries the same root, by which a job
 // with several upstream jobs pairs their results (node/core/jobs/causes/upstream_fan_in.h).
 struct ledger_root {
@@ -68,11 +83,13 @@ struct ledger_root {
     int64_t time_ms;
     struct hash cause; // the first run's cause, or zero if that run has a due time
     // The run request that limits this part of the chain to some nodes, or zero. It is ignored when results
-    // are paired (node/core/jobs/causes/targeted_chain.h).
+    // are paired. A run inherits it and `scope` only if it follows its upstream run node by node.
     struct hash request;
     // For a dependent run, a hash of the first cause and of the jobs in between; otherwise 0. Together with
     // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.
     uint64_t lineage;
+    uint8_t scope;             // see ledger_root_is_local()
+    struct ledger_round round; // of this run alone; it is not passed downstream
 };
 // Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
 // is its own root, which is not stored.
@@ -83,6 +100,10 @@ uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct ha
 bool ledger_root_is_zero(const struct ledger_root *root);
 bool ledger_root_is_calendar(const struct ledger_root *root); // the chain began with a due time; or zero
 bool ledger_root_is_targeted(const struct ledger_root *root); // a run request limits it to some nodes
+// Returns true if this part of the chain has a task on one node only, as after a file change or a boot.
+// Unless `scope` says otherwise, that holds for the roots without a time.
+bool ledger_root_is_local(const struct ledger_root *root);
+void ledger_root_set_local(struct ledger_root *root, bool is_local);
 
 enum { LEDGER_MEMBER_CHANGE_SIZE = NODE_ID_SIZE + 1 + 2 * 8 }; // node, kind, generation and incarnation
 

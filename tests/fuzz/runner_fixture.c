@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/runner/exec/user_account_lookup.h"
@@ -30,7 +31,7 @@ bool runner_fixture_fill_proof(struct frame *frame, struct ledger_occurrence dow
         row_list_decode(&envelope, &arena, &list))
         return false;
     row_list_get(&list, 0, &row);
-    frame->cause = downstream.cause = row_upstream_id(&row, row_occurrence(&row)).hash;
+    frame->cause = downstream.cause = upstream_result_of(&row).occurrence.hash;
     frame->record = occurrence_id_of_run(&downstream).hash;
     return true;
 }

@@ -66,20 +66,3 @@ const struct graph_job *graph_find(const struct graph *graph, const char *name)
 {
     return graph->count ? bsearch(name, graph->jobs, graph->count, sizeof *graph->jobs, compare_name) : NULL;
 }
-
-int graph_find_downstream(struct session *session, const char *job, struct print_text *ret_name)
-{
-    CLEANUP(graph_deinit) struct graph graph = {0};
-    RETURN_IF_ERROR(graph_load(&graph, session));
-    *ret_name = (struct print_text){""};
-    for (size_t at = 0; !ret_name->text[0] && at < graph.count; at++) {
-        const struct definition *definition = graph.jobs[at].definition;
-        for (size_t i = 0; definition && i < definition->trigger_count; i++) {
-            const struct definition_trigger *trigger = &definition->triggers[i];
-            for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
-                if (upstream_matches(trigger->jobs[k], job, false))
-                    *ret_name = print_format("%s", name_short_job(graph.jobs[at].name));
-        }
-    }
-    return COMMAND_DONE;
-}

@@ -25,7 +25,5 @@ struct graph {              // a zeroed struct is empty
 int graph_load(struct graph *graph, struct session *session) WARN_UNUSED;
 void graph_deinit(struct graph *graph);
 const struct graph_job *graph_find(const struct graph *graph, const char *name);
-// Fetches the jobs like graph_load(), and finds the short name of one that depends on `job`, or "".
-int graph_find_downstream(struct session *session, const char *job, struct print_text *ret_name) WARN_UNUSED;
 
 #endif

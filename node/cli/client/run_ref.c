@@ -51,7 +51,8 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
 
 int run_ref_find(struct client *client, const struct run_ref *ref, struct control_run *ret_row)
 {
-    struct control_request request = {.kind = CONTROL_RUNS, .run = ref->run, .limit = 50};
+    struct control_request request = {
+        .kind = CONTROL_RUNS, .run = ref->run, .limit = 50, .omits_later_rounds = true};
     struct control_reply reply;
     size_t count = 0;
     client_send(client, &request);

@@ -227,14 +227,18 @@ static sqlite3_stmt *prepare_series(struct result_set *set, const char *sql, con
     return statement;
 }
 
+#define ROUNDS SERIES_FROM_ROUNDS SERIES_IS_REPEATED "AND last BETWEEN ?7 AND ?8 "
+
 static int gather_series(struct result_set *set, const struct series *series)
 {
     static const char with_tasks[] =
         "SELECT ledger, position, run FROM item WHERE" SERIES_ANY_TARGET "AND" SERIES_NEAR
         "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_ANY_TARGET
-        "AND" SERIES_FAR;
+        "AND" SERIES_FAR "UNION ALL SELECT ledger, position, run" ROUNDS;
+    static const char of_task[] =
+        SERIES_ITEMS "UNION ALL SELECT ledger, position, run" ROUNDS "AND target = ?5";
     sqlite3_stmt *statement = prepare_series(
-        set, run_target_of(&series->first.target) == RUN_ANY_NODE ? with_tasks : SERIES_ITEMS, series);
+        set, run_target_of(&series->first.target) == RUN_ANY_NODE ? with_tasks : of_task, series);
     return count_work(set, statement, result_set_gather(set, statement));
 }
 
@@ -245,7 +249,8 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
                       SERIES_IS
                       "AND" SERIES_NEAR
                       "AND " SCHEMA_IS_OK) "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
-                                           "AND" SERIES_FAR "AND " SCHEMA_IS_OK " LIMIT 1";
+                                           "AND" SERIES_FAR "AND " SCHEMA_IS_OK " UNION ALL SELECT 1" ROUNDS
+                                           "AND target = ?5 AND " SCHEMA_IS_OK " LIMIT 1";
     sqlite3_stmt *statement = prepare_series(set, sql, series);
     int outcome;
     *ret_ok = database_next(set->database, statement, &outcome);
@@ -368,11 +373,11 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
     return outcome;
 }
 
-#define NEWEST_OF(which) SERIES_NEWEST(SERIES_COLUMNS ", ledger, position, kind", which)
+#define NEWEST_OF(which) SERIES_NEWEST(SERIES_RUN_COLUMNS ", ledger, position, kind", which)
 
 static const char *newest_statement(const struct effect_query *query)
 {
-    static const char failed[] = "SELECT" SERIES_COLUMNS "FROM item WHERE " SCHEMA_IS_UNSUCCESSFUL
+    static const char failed[] = "SELECT" SERIES_RUN_COLUMNS "FROM item WHERE " SCHEMA_IS_UNSUCCESSFUL
                                  " AND (?1 = '' OR job = ?1) AND " SERIES_IN_PERIOD SERIES_NEWEST_FIRST;
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
@@ -477,7 +482,7 @@ static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run
 
 static int answer_run(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
-    static const char sql[] = "SELECT" SERIES_COLUMNS SCHEMA_RUN_INDEX("item")
+    static const char sql[] = "SELECT" SERIES_RUN_COLUMNS SCHEMA_RUN_INDEX("item")
         SCHEMA_ANY_PARTITION("ledger") " AND " SCHEMA_PREFIX("run") " BETWEEN " SCHEMA_PREFIX(
             "?1") " AND " SCHEMA_PREFIX("?2") " AND run >= ?1 AND run <= ?2" SERIES_NEWEST_FIRST;
     struct search search = {.limit = query->limit + 1};
@@ -565,24 +570,9 @@ static int answer_cause(struct result_set *set, const struct hash *cause)
     if (memcmp(last.b + PREFIX_SIZE, (struct hash){{0}}.b, HASH_SIZE - PREFIX_SIZE) == 0)
         memset(last.b + PREFIX_SIZE, 0xff, HASH_SIZE - PREFIX_SIZE);
     return gather(set,
-                  "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause BETWEEN ?1 AND ?2",
+                  "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause BETWEEN ?1 AND ?2 "
+                  "UNION ALL SELECT ledger, position" SERIES_FROM_ROUNDS "run_cause = ?1",
                   SQL_VALUES(SQL_HASH(*cause), SQL_HASH(last)));
-}
-
-static int answer_root(struct result_set *set, const struct effect_query *query)
-{
-#define OF_ROOT                                                                                              \
-    "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000"                                \
-    " AND (first = ?3 OR cause IS NOT NULL AND ifnull(root, ?3) = ?3)"
-    if (query->kind == EFFECT_QUERY_ROOT)
-        return gather(set, OF_ROOT " AND target = ?4 AND " SCHEMA_HAS_ENDED,
-                      SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
-                                 SQL_NUMBER(query->root_ms), SQL_NODE(query->target)));
-    const int outcome = answer_cause(set, &query->cause);
-    return outcome ? outcome
-                   : gather(set, OF_ROOT " AND cause IS NOT ?4",
-                            SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
-                                       SQL_NUMBER(query->root_ms), SQL_HASH(query->cause)));
 }
 
 // Collects one node's task of a run with a cause. No index has both, so a small run is searched for the node,
@@ -637,9 +627,6 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         outcome = outcome ? outcome : tombstone_table_read(set, query);
         return outcome ? outcome : answer_cause(set, &query->cause);
     }
-    case EFFECT_QUERY_ROOT:
-    case EFFECT_QUERY_ROOT_TASKS:
-        return answer_root(set, query);
     case EFFECT_QUERY_ENDED:
         return run_seek_ended(set, query);
     case EFFECT_QUERY_JOBS:

@@ -76,18 +76,22 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
     }
 }
 
-// Assigns a time to an item of a manual or event-triggered run, which has no due time. All items and tasks of
-// the run get the time of the first one stored, so they count as one due time. A time far in the future would
-// hide the run, and gives way to the next record with an earlier one.
+// Assigns a time to an item of a manual or event-triggered run, which has no due time. All items, tasks and
+// rounds of the run get the time of the first one stored, so they count as one due time. A time far in the
+// future would hide the run, and gives way to the next record with an earlier one.
 static int assign_due_time(struct database *database, struct item *item)
 {
     const enum run_kind kind = run_kind_of(&item->series.first);
     if (kind == RUN_CALENDAR || kind == RUN_BACKFILL)
         return 0;
-    int64_t moment_ms = item->at_ms;
-    int outcome =
-        database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "LIMIT 1",
-                        SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
+    static const char filed[] = "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET
+                                "UNION ALL SELECT first" SERIES_FROM_ROUNDS SERIES_IS_REPEATED "LIMIT 1";
+    const struct ledger_round *round = &item->root.round;
+    const struct series run = {ledger_round_run(round, &item->series.first), 0};
+    int64_t moment_ms = round->number ? round->time_ms : item->at_ms;
+    int outcome = round->has_due_time
+                      ? 0
+                      : database_number(database, filed, SQL_VALUES(SERIES_VALUES(&run)), &moment_ms);
     const bool is_ahead = moment_ms - CLOCK_BACK_MS > MAX_OF(item->at_ms, database->wall_ms);
     item->series.first.due_ms = item->series.last_ms = is_ahead ? item->at_ms : moment_ms;
     if (!outcome && is_ahead)
@@ -102,10 +106,12 @@ static int add_item(struct database *database, const struct decoded_record *reco
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
-        ", node, root, late, output, files) VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
-        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21)";
+        ", node, root, late, output, files, run_version, run_trigger, run_cause) VALUES (?9, ?10, ?11, ?12, "
+        "?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
+        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21, ?22, ?23, ?24)";
     struct item item;
     item_of(record, index, &item);
+    const struct ledger_round *round = &item.root.round;
     int outcome = assign_due_time(database, &item);
     if (!outcome && item.status != LEDGER_OK)
         outcome = chunk_table_mark_failed(database, item.series.first.job, item.cause_record);
@@ -121,7 +127,9 @@ static int add_item(struct database *database, const struct decoded_record *reco
                    SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)), SQL_NUMBER(item.status),
                    SQL_NUMBER(item.at_ms), SQL_NUMBER(run_seek_node_tag(&item.node)),
                    SQL_NUMBER(item.root.time_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes),
-                   item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL));
+                   item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL,
+                   round->number ? SQL_NUMBER(round->schedule_version) : SQL_NULL,
+                   round->number ? SQL_NUMBER(round->trigger) : SQL_NULL, SQL_HASH(round->cause)));
     const bool is_new = !outcome && sqlite3_changes(database->connection);
     if (is_new)
         digests_forget(&database->digests, item.series.first.job);

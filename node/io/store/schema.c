@@ -198,6 +198,11 @@ static const char *const STEPS[] = {
      "CREATE INDEX audit_arrived ON audit (arrived, key);"
      // Unix time in ms; only for entries of the authority log, which the audit log does not copy.
      "ALTER TABLE record ADD COLUMN arrived INTEGER;"),
+    // For the items of a further round, the run that they count for. They are filed under its time.
+    ("ALTER TABLE item ADD run_version INTEGER;"
+     "ALTER TABLE item ADD run_trigger INTEGER;"
+     "ALTER TABLE item ADD run_cause BLOB;"
+     "CREATE INDEX item_round ON item (run_cause, job, last) WHERE run_trigger IS NOT NULL;"),
 };
 
 size_t schema_version(void)

@@ -23,6 +23,14 @@ struct series {
 // Like SERIES_IS, but matches items of any target node.
 #define SERIES_ANY_TARGET " job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND cause IS ?6 "
 #define SERIES_COLUMNS    " job, incarnation, version, trigger, target, cause, first, last "
+// The same columns, but an item of a further round has those of the run that it counts for.
+#define SERIES_RUN_COLUMNS                                                                                   \
+    " job, incarnation, ifnull(run_version, version), ifnull(run_trigger, trigger), target, "                \
+    "iif(run_trigger IS NULL, cause, run_cause), first, last "
+// Begins a search for the items of further rounds, and completes it for those of the series, with any target.
+#define SERIES_FROM_ROUNDS " FROM item INDEXED BY item_round WHERE run_trigger IS NOT NULL AND "
+#define SERIES_IS_REPEATED                                                                                   \
+    "run_cause IS ?6 AND job = ?1 AND incarnation = ?2 AND run_version = ?3 AND run_trigger = ?4 "
 #define SERIES_SAME(a, b)                                                                                    \
 #a ".job = " #b ".job AND " #a ".incarnation = " #b ".incarnation AND " #a ".version = " #b              \
        ".version AND " #a ".trigger = " #b ".trigger AND " #a ".target = " #b ".target AND " #a              \

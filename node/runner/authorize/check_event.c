@@ -287,22 +287,6 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
     return 0;
 }
 
-// Returns the unsuccessful record that the proof's first result repeats, or NULL. The start then has that
-// record's cause (core/jobs/causes/retried_task.h). Both must have the same job and root, and be either
-// tasks of this node or results of whole runs.
-static const struct proofs_result *find_repeated_task(const struct check *check,
-                                                      const struct definition_trigger *trigger,
-                                                      const struct proofs_cause *proof)
-{
-    const struct proofs_result *retry = proof->results[0], *task = proof->results[1];
-    if (trigger->all || trigger->outcome != DEFINITION_OUTCOME_OK ||
-        check->definition.spread != DEFINITION_SPREAD_ALL || !task || task->is_task != retry->is_task ||
-        strcmp(retry->job, task->job) != 0 || task->upstream.status == LEDGER_OK ||
-        !upstream_has_key(&retry->upstream, &(struct upstream_key){.root = task->upstream.root}))
-        return NULL;
-    return task;
-}
-
 // Checks that the upstream results satisfy the trigger and have the cause that the start names.
 static int verify_upstream_cause(struct check *check, const struct definition_trigger *trigger,
                                  const struct upstream_result *results, size_t count)
@@ -429,21 +413,10 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         results[i].job = proof->results[i]->job;
         ended_ms = MAX_OF(ended_ms, results[i].ended_ms);
     }
-    const struct proofs_result *repeated = proof ? find_repeated_task(check, trigger, proof) : NULL;
-    if (repeated)
-        results[0].occurrence = repeated->upstream.occurrence;
     if (verify_upstream_cause(check, trigger, results, count))
         return CHECK_DENIED;
     for (size_t i = 0; i < count; i++) {
         int outcome = verify_upstream_signer(check, proof->results[i]);
-        if (outcome)
-            return outcome;
-    }
-    if (repeated) {
-        // Any node may record a failure, but could then start the job again and again with one real success
-        struct proofs_result strict = *repeated;
-        strict.statement.is_open_to_all = false;
-        int outcome = verify_upstream_signer(check, &strict);
         if (outcome)
             return outcome;
     }

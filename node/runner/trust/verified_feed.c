@@ -329,11 +329,7 @@ static struct proofs_result result_of(const struct event_row *row)
     struct proofs_result result = {.signer = row->signer,
                                    .statement = signer_statement_of(row),
                                    .is_task = run_target_of(&occurrence->target) != RUN_ANY_NODE,
-                                   .upstream = {.occurrence = row_upstream_id(row, occurrence),
-                                                .due_ms = occurrence->due_ms,
-                                                .root = row_root(row),
-                                                .status = row_status(row),
-                                                .ended_ms = row_written_ms(row)}};
+                                   .upstream = upstream_result_of(row)};
     memcpy(result.job, occurrence->job, sizeof result.job);
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;

@@ -54,7 +54,7 @@ class OneNode(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(self.node.ended("a", "ok")) == 300, 240, "all days have run")
         self.assertEqual(self.node.ask("run", "a", *period[:3], "2020-10-29T00:00:00Z", "--missing")["count"], 2)
 
-    def test_a_retried_due_time_is_missing_only_if_other_nodes_may_lack_it(self):
+    def test_a_retried_due_time_is_not_missing(self):
         fixed = self.fleet.path("fixed")
         period = ("--from", "2020-01-01T00:00:00Z", "--until", "2020-01-02T00:00:00Z", "--missing")
         for name, options in (("single", ()), ("each", ("--spread", "all"))):
@@ -64,7 +64,7 @@ class OneNode(fleet_case.FleetCase):
         for name in ("single", "each"):
             self.node.run("retry", name, "--wait")
         self.assertIn("nothing is missing", self.node.run("run", "single", *period).stderr)
-        self.assertEqual(self.node.ask("run", "each", *period)["count"], 1)
+        self.assertEqual(self.node.ask("run", "each", *period)["count"], 0)
 
     def test_default_key_follows_the_upstream_jobs(self):
         text = job_file(("mixed", "after: {jobs: [prune, early]}"),
@@ -154,11 +154,26 @@ class OneNode(fleet_case.FleetCase):
         self.assertEqual(outcomes(second), {"ship": "ok"})
         self.assertEqual(self.node.run("logs", second["run"]).stdout, self.node.run("logs", failed).stdout)
         given = self.node.run("logs", failed).stdout.split()[0]
-        self.assertEqual([(item["name"], item["value"], item["from"]) for item in self.node.ask("why", "test")["inputs"]],
+        self.assertEqual([(item["name"], item["value"], item["from"]) for item in self.node.ask("why", second["run"])["inputs"]],
                          [("ID", given, "build.id")])
         self.assertEqual([row["manual_retry"] for row in self.node.runs("test") if row["run"] in (failed, second["run"])].count(True), 1)
-        self.assertTrue(self.node.ask("why", "test")["manual_retry"])
+        self.assertTrue(self.node.ask("why", failed)["manual_retry"])
         self.assertIn("succeeded", self.node.run("retry", second["run"], status=fleet.FAILED).stderr)
+
+    def test_rounds_are_one_run_which_succeeds_once(self):
+        for name, options in (("one", ()), ("cut", ("--shards", "2")), ("each", ("--spread", "all"))):
+            mended = self.fleet.path(name)
+            self.node.add(name, *options, "--", "test", "-e", mended)
+            for outcome in ("ok", "not-ok", "any"):
+                self.node.add(f"{name}-{outcome}", "--after", name, "--outcome", outcome, "--", "true")
+            first = self.node.ask("run", name, "--chain", status=fleet.FAILED)["run"]
+            self.node.run("retry", name, "--chain", status=fleet.FAILED)
+            os.mknod(mended)
+            self.assertEqual(outcomes(self.node.ask("retry", first, "--chain")), {f"{name}-ok": "ok", f"{name}-any": "ok"})
+            self.assertEqual([(row["outcome"], row["round"]) for row in self.node.ask("runs", name)["items"]], [("ok", 3)])
+            self.assertEqual(self.node.ask("runs", name, "--failed")["items"], [])
+            self.assertIn("succeeded", self.node.run("retry", first, status=fleet.FAILED).stderr)
+            self.assertEqual([len(self.node.ended(f"{name}-{outcome}")) for outcome in ("ok", "not-ok", "any")], [1, 2, 3])
 
     def test_retry_has_the_old_event_data_and_arguments(self):
         self.node.add("deploy", "--event", "push", "--shell",
@@ -182,10 +197,9 @@ class OneNode(fleet_case.FleetCase):
                       f"echo $KATYDID_MEMBER $KATYDID_MEMBER_CHANGE; test -e {self.mended}")
         self.fleet.join("two", self.node)
         failed = fleet.wait_until(lambda: self.node.ended("greet", "failed"), 30, "greet failed")[0]["run"]
-        self.mend()
-        self.assertEqual(self.node.run("logs", self.node.ask("retry", failed, "--wait")["run"]).stdout, "two join\n")
+        self.assertEqual(self.node.run("logs", self.node.ask("retry", failed, "--wait", status=fleet.FAILED)["run"]).stdout, "two join\n")
         listed = self.node.run("runs", "greet").stdout
-        self.assertEqual((listed.count("(retry)"), listed.count("(manual)")), (1, 0))
+        self.assertEqual((listed.count("(round 2)"), listed.count("(manual)")), (1, 0))
         self.assertEqual(self.node.run("why", "greet").stdout.count("retry requested by"), 1)
         self.node.run("set", "greet", "--member", "dead")
         self.assertIn("no trigger for the member change", self.node.run("retry", failed, status=fleet.FAILED).stderr)
@@ -239,13 +253,13 @@ class OneNode(fleet_case.FleetCase):
         self.node.start()
         self.node.run("retry", failed, "--wait", status=fleet.FAILED)
         self.mend()
-        again = self.node.ask("retry", "ingest", "--chain")
+        again = self.node.ask("retry", failed, "--chain")
         self.assertEqual(outcomes(again), {"index": "ok"})
         self.assertIn("it's $a", self.node.run("logs", failed).stdout)
         self.assertEqual(self.node.run("logs", again["run"]).stdout, self.node.run("logs", failed).stdout)
         self.node.run("set", "ingest", "--file", self.fleet.path("elsewhere"))
-        self.node.run("retry", failed, "--wait", status=fleet.FAILED)
-        self.assertEqual([row["reason_code"] for row in self.node.ended("ingest", "denied")], ["files_not_kept"])
+        self.assertEqual(self.node.ask("retry", "ingest", "--wait", status=fleet.FAILED)["reason_code"], "files_not_kept")
+        self.assertIn("round 2 was denied", self.node.run("runs", "ingest", "--failed").stdout)
 
 
 class ThreeNodes(three_nodes.ThreeNodeCase):
@@ -276,13 +290,10 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         node.run("run", "part", "--wait", status=fleet.FAILED)
         run = node.ask("runs", "part")["items"][0]["tasks"][0]["run"]
         runs = lambda job: [run["outcome"] for run in node.ask("runs", job)["items"]]
-        self.assertIn("whole would start", node.run("retry", run, "--on", first, status=fleet.FAILED).stderr)
-        node.run("pause", "whole")
-        self.assertIn("will be skipped", node.run("retry", run, "--on", first, "--wait").stderr)
-        fleet.wait_until(lambda: runs("whole") == ["skipped"], 20, "the paused job is skipped")
-        node.run("resume", "whole")
+        self.assertIn("not followed", node.run("retry", run, "--on", first, "--chain", status=fleet.FAILED).stderr)
+        self.assertEqual((runs("part"), runs("whole")), (["failed"], []))
         self.assertNotIn("left out", node.run("retry", run, "--wait").stderr)
-        fleet.wait_until(lambda: (runs("whole"), runs("own")) == (["ok", "skipped"], ["ok"]), 20, "each job has run once")
+        fleet.wait_until(lambda: (runs("whole"), runs("own")) == (["ok"], ["ok"]), 20, "each job has run once")
         self.assertCountEqual(seen.read_text().split(), [first, *others])
 
     def test_retry_completes_the_runs_of_jobs_on_every_node(self):
@@ -298,10 +309,8 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         fleet.wait_until(lambda: runs("down") == runs("both") == ["skipped"], 20, "the other nodes have finished")
         self.assertEqual(outcomes(node.ask("retry", "up", "--chain")), {"down": "ok", "both": "ok", "last": "ok"})
         self.assertEqual([runs(job) for job in ("down", "both", "last")], [["ok"]] * 3)
-        failed = node.ask("runs", "up", "--failed")["items"][0]
-        failed = next(task["run"] for task in failed["tasks"] if task["node"] == "bert")
-        node.run("retry", failed, "--chain")  # a second retry opens new runs, and must not report the finished ones
-        self.assertEqual([runs(job) for job in ("down", "last")], [["ok", "ok"]] * 2)
+        self.assertEqual(node.ask("runs", "up", "--failed")["items"], [])
+        self.assertIn("succeeded", node.run("retry", "up", status=fleet.FAILED).stderr)
 
     def test_chain_on_other_nodes_finishes_after_a_retry_and_a_run_on_one_node(self):
         node, each = self.nodes[0], ("--spread", "all")

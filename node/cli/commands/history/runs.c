@@ -138,20 +138,22 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     struct print_text due = describe_time(list, row->triggered_ms), late = {"-"}, took = {"-"};
     int64_t late_ms =
         row->started_ms - row->triggered_ms - (int64_t)row->jitter_ms; // jitter does not count as lateness
-    if (row->started_ms && row->due_ms)
+    if (row->started_ms && row->due_ms && row->round <= 1)
         late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
     if (control_run_took_ms(row) >= 0)
         took = print_duration(control_run_took_ms(row));
     if (!list->has_job)
         grid_add(grid, row->is_task ? "" : print_job_name(row->job).text);
     if (row->is_task)
-        grid_add_format(grid, "  %s", row->task_text);
+        grid_add_format(grid, "  %s%s", row->task_text,
+                        row->round > 1 ? print_format(" (round %u)", row->round).text : "");
     else if (row->count > 1)
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
     else
         grid_add_format(grid, "%s%s%s%s", due.text,
-                        control_run_is_retry(row)                ? " (retry)"
+                        row->round > 1              ? print_format(" (round %u)", row->round).text
+                        : control_run_is_retry(row) ? " (retry)"
                         : row->trigger == OCCURRENCE_RUN_REQUEST ? " (manual)"
                                                                  : "",
                         row->task_text[0] ? ", " : "", row->task_text);

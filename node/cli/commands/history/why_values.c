@@ -59,7 +59,8 @@ static void add_inputs_from(struct search *search, const struct control_run *row
     }
 }
 
-// A retry has the root of the run that it repeats, but not its trigger, so every trigger is tried.
+// A retry without a round has the root of the run that it repeats, but not its trigger, so every trigger is
+// tried.
 static void add_inputs(struct search *search, const struct control_run *row)
 {
     const struct definition *definition = search->definition;

@@ -1,11 +1,12 @@
-// retry.c - the `retry` command: requests a new run in place of one that did not succeed.
+// retry.c - the `retry` command: requests a further round of a run that did not succeed.
 //
-// The request has the old run's root, so the chain goes on. It also holds what the old run was given
+// The request names the run, for which its outcomes count. It also holds what the run was given
 // (retry_cause.c), and which of its tasks are to run again (retry_tasks.c).
 #include "node/cli/commands/jobs/retry.h"
 
 #include "crdt/scope_match.h"
 #include "node/calendar/instant.h"
+#include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_data.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/commands.h"
@@ -13,7 +14,10 @@
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
@@ -128,6 +132,68 @@ static int load_payload(struct repeat *repeat)
                                repeat->job);
 }
 
+// Returns true if the node reads the job's results: as a peer, or because it runs the job or one after it.
+static bool reads_results(const struct repeat *repeat, const struct graph *graph,
+                          const struct control_member *node)
+{
+    if (!node->is_worker ||
+        definition_selects(&repeat->session.view.signed_.definition, node->name, &node->labels, true))
+        return true;
+    for (const struct graph_job *job = graph->jobs; job < graph->jobs + graph->count; job++)
+        for (size_t i = 0; job->definition && i < job->definition->trigger_count; i++)
+            if (upstream_is_named(&job->definition->triggers[i], job->name, repeat->run->job, false) &&
+                definition_selects(job->definition, node->name, &node->labels, true))
+                return true;
+    return false;
+}
+
+// Finds a node that would take a round for a run of its own, and so could start a downstream job twice.
+static int find_old_node(struct repeat *repeat, char ret_name[NAME_SIZE])
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    CLEANUP(graph_deinit) struct graph graph = {0};
+    RETURN_IF_ERROR(demand_nodes_load(&repeat->session.client, &nodes));
+    for (size_t i = 0; i < nodes.count && !ret_name[0]; i++) {
+        const struct control_member *node = &nodes.members[i];
+        if (node->has_unknown_features || features_has(&node->features, FEATURES_ROUNDS))
+            continue;
+        if (node->is_worker && !graph.count)
+            RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
+        if (reads_results(repeat, &graph, node))
+            snprintf(ret_name, NAME_SIZE, "%s", node->name);
+    }
+    return COMMAND_DONE;
+}
+
+// Makes the request a further round of the run, or says why it is a run of its own.
+static int name_round(struct repeat *repeat, bool is_per_node)
+{
+    const struct control_run *run = repeat->run;
+    const bool was_per_node = run->is_per_node || run_target_of(&run->target) == RUN_ONE_NODE;
+    struct ledger_root *root = &repeat->request.root;
+    char old[NAME_SIZE] = "";
+    RETURN_IF_ERROR(find_old_node(repeat, old));
+    if (old[0] && is_per_node)
+        return print_failure("node %s is older than 1.2, and would not count a retry for that run of %s; "
+                             "upgrade it, or use `katydid run %s --on NODE`",
+                             old, repeat->job, repeat->job);
+    if (old[0] || (was_per_node ? !is_per_node : is_per_node && run->has_run)) {
+        print_notice("this retry is listed as a run of its own, because %s",
+                     old[0] ? print_format("node %s is older than 1.2", old).text
+                            : "the job's --spread has changed");
+        return COMMAND_DONE;
+    }
+    root->request = run->root_request;
+    root->scope = run->root_scope;
+    root->round = (struct ledger_round){.schedule_version = run->schedule_version,
+                                        .cause = run->cause,
+                                        .time_ms = run->due_ms,
+                                        .trigger = run->trigger,
+                                        .number = (uint16_t)MIN_OF(MAX_OF(run->round, 1) + 1, UINT16_MAX),
+                                        .has_due_time = run->has_due_time};
+    return COMMAND_DONE;
+}
+
 // Shows what is about to be signed, because the agent has chosen it, and not the user.
 static void print_request(const struct repeat *repeat)
 {
@@ -170,13 +236,13 @@ int commands_retry(const struct command_line *line)
     if (is_per_node)
         RETURN_IF_ERROR(retry_tasks_choose_nodes(&repeat, command_line_find(line, "on")));
     RETURN_IF_ERROR(retry_cause_copy(&repeat));
-    RETURN_IF_ERROR(retry_tasks_keep_files(&repeat));
+    if (!is_per_node)
+        RETURN_IF_ERROR(retry_tasks_keep_files(&repeat));
     if (request->payload_bytes)
         RETURN_IF_ERROR(load_payload(&repeat));
     if (!is_per_node)
         RETURN_IF_ERROR(retry_tasks_choose(&repeat));
-    if (repeat.target_count > sign_target_count_max())
-        RETURN_IF_ERROR(retry_tasks_check_divisible(&repeat));
+    RETURN_IF_ERROR(name_round(&repeat, is_per_node));
     if (repeat.target_count) {
         request->targets = repeat.targets;
         request->target_count = repeat.target_count;

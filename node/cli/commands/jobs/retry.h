@@ -29,8 +29,6 @@ int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
 // The nodes of a per-node job decide for themselves, so those that did not succeed are named: all of them, or
 // the one called `only`.
 int retry_tasks_choose_nodes(struct repeat *repeat, const char *only) WARN_UNUSED;
-// Refuses a retry that takes several runs if a job depends on them, because each would trigger that job.
-int retry_tasks_check_divisible(struct repeat *repeat) WARN_UNUSED;
 // Leaves out the tasks that succeeded. With `spread: N`, their nodes must not get another task either.
 int retry_tasks_choose(struct repeat *repeat) WARN_UNUSED;
 // Lets downstream jobs have the files of the tasks that are not run again.

@@ -313,7 +313,7 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
 {
     const struct control_run *run = repeat->run;
     const char *job = repeat->job;
-    if (control_run_is_retry(run))
+    if (control_run_is_retry(run) && run->round <= 1)
         return print_failure(
             "the request for that retry of %s is not stored; find the run that it was to repeat with "
             "`katydid runs %s --failed`, and give its id to `katydid retry`",

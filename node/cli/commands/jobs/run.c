@@ -150,8 +150,8 @@ static int list_dues(const char *job, struct backfill *backfill)
     return COMMAND_DONE;
 }
 
-// A retry counts for the due time that it repeats, unless it may have left out nodes that have failed too.
-// For an at-most-once job it always counts, and an open run counts as a success.
+// A retry without a round counts for the due time that it repeats, unless it may have left out nodes that
+// have failed too. For an at-most-once job it always counts, and an open run counts as a success.
 static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
 {
     const bool is_manual = row->trigger == OCCURRENCE_RUN_REQUEST;
@@ -188,7 +188,7 @@ static int refuse_partly_done(const char *job, const struct backfill *backfill)
 // Implements --missing: deselects the due times that already have a successful run.
 static int find_missing(struct client *client, const char *job, struct backfill *backfill)
 {
-    // A retry is listed under its own time, not under the due time that it repeats.
+    // A retry without a round is listed under its own time, not under the due time that it repeats.
     const struct control_request request = run_search_period(job, backfill->from_ms, 0);
     struct control_reply reply;
     client_send(client, &request);
@@ -393,8 +393,7 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
         return status;
     json_t *steps = json_array();
     json_object_set_new(document, "chain", steps);
-    const int rest =
-        run_chain_follow(session, &row, (uint64_t)(request->not_after_ms - request->not_before_ms), steps);
+    const int rest = run_chain_follow(session, &row, request, steps);
     return status == COMMAND_DONE ? rest : status;
 }
 
@@ -414,8 +413,9 @@ static int submit_divided(const struct command_line *line, struct session *sessi
     }
     if (session->is_printing)
         return COMMAND_DONE;
-    print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
-                 request->target_count, count, job);
+    if (!request->root.round.number)
+        print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
+                     request->target_count, count, job);
     json_auto_t *runs = json_array();
     for (size_t i = 0; i < count; i++) {
         json_t *document = json_pack("{s:o}", "request", document_hex(&ids[i], sizeof *ids));

@@ -27,10 +27,7 @@ struct step { // a run that the chain has triggered
     const struct graph_job *job;
     struct ledger_occurrence occurrence;
     uint64_t deadline_ms; // monotonic time by which it must appear in the history
-    // After a retry, a per-node job completes its earlier run with this root, which has another cause.
-    // Otherwise zero.
-    struct ledger_root resumed;
-    // Monotonic time until which `skipped` may be that run's outcome from before the retry
+    // Monotonic time until which `skipped` may be the run's outcome from before a retry
     uint64_t resume_ms;
     bool has_ended;
 };
@@ -104,17 +101,11 @@ static bool find_row(const struct chain *chain, const struct step *step, struct 
     const struct ledger_occurrence *occurrence = &step->occurrence;
     struct control_reply reply;
     bool is_found = false;
-    const struct control_request request =
-        ledger_root_is_zero(&step->resumed) ? run_search_cause(occurrence->job, &occurrence->cause)
-                                            : run_search_root(occurrence->job, step->resumed.time_ms, 0, 0);
-    changes_follow(client, request);
+    changes_follow(client, run_search_cause(occurrence->job, &occurrence->cause));
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        const bool is_resumed =
-            !ledger_root_is_zero(&step->resumed) && row->root.time_ms == step->resumed.time_ms &&
-            hash_equal(&row->root.cause, &step->resumed.cause) && is_resumable(row, chain->first_ms);
         if (is_found || row->is_task || !has_trigger(step, row) ||
-            !(is_resumed || hash_equal(&row->cause, &occurrence->cause)))
+            !hash_equal(&row->cause, &occurrence->cause))
             continue;
         is_found = true;
         *ret_row = *row;
@@ -163,34 +154,29 @@ static struct print_text check_join(struct chain *chain, const struct upstream_r
 
 struct ended { // a run of the chain that has ended
     const struct graph_job *job;
-    struct occurrence_id id;
-    struct ledger_root root;
-    enum ledger_status status;
+    struct upstream_result result;
 };
 
 static void expect(struct chain *chain, const struct ended *ended, const struct graph_job *job, size_t index)
 {
     const struct definition *definition = job->definition;
     const struct definition_trigger *trigger = &definition->triggers[index];
-    const struct upstream_runs_query query = {definition, index, &ended->root, clock_wall_ms(), NULL};
+    const struct upstream_runs_query query = {definition, index, &ended->result.root, clock_wall_ms(), NULL};
     struct print_text *note = &chain->notes[job - chain->graph.jobs];
     struct step step = {.job = job,
                         .occurrence = {.incarnation = definition->incarnation,
                                        .schedule_version = trigger_id_at(definition, index).schedule_version,
                                        .trigger = trigger_id_at(definition, index).number,
-                                       .cause = ended->id.hash},
+                                       .cause = upstream_single_cause(trigger->outcome, &ended->result)},
                         .deadline_ms = clock_now_ms() + chain->within_ms};
     snprintf(step.occurrence.job, NAME_JOB_SIZE, "%s", job->name);
-    if (!upstream_fits(trigger, ended->status)) {
+    if (!upstream_fits(trigger, ended->result.status)) {
         if (trigger->outcome == DEFINITION_OUTCOME_OK && !job->is_hook)
             *note = print_format("not started: %s did not succeed", name_short_job(ended->job->name));
         return;
     }
-    if (chain->is_retry && !trigger->all && definition->spread == DEFINITION_SPREAD_ALL &&
-        trigger->outcome == DEFINITION_OUTCOME_OK) {
-        step.resumed = ended->root;
+    if (chain->is_retry && definition->spread == DEFINITION_SPREAD_ALL)
         step.resume_ms = clock_now_ms() + RESUME_MS;
-    }
     *note = trigger->all ? check_join(chain, &query, &step) : (struct print_text){""};
     if (note->text[0] || is_expected(chain, &step.occurrence))
         return;
@@ -210,8 +196,12 @@ static void expect_downstream(struct chain *chain, const struct graph_job *upstr
 {
     occurrence.cause = row->cause;
     const bool is_per_node = upstream->definition && upstream->definition->spread == DEFINITION_SPREAD_ALL;
-    const struct ended ended = {upstream, occurrence_id_as_upstream(&occurrence, &row->root, is_per_node),
-                                row->root, row->status};
+    const struct ledger_occurrence run = ledger_round_run(&row->root.round, &occurrence);
+    const struct ended ended = {upstream,
+                                {.occurrence = occurrence_id_as_upstream(&run, &row->root, is_per_node),
+                                 .round = occurrence_id_as_upstream(&occurrence, &row->root, is_per_node),
+                                 .root = row->root,
+                                 .status = row->status}};
     for (const struct graph_job *job = chain->graph.jobs; job < chain->graph.jobs + chain->graph.count; job++)
         for (size_t i = 0; job->definition && i < job->definition->trigger_count; i++)
             if (job->definition->triggers[i].kind == DEFINITION_AFTER &&
@@ -259,12 +249,28 @@ static bool read_steps(struct chain *chain)
     return is_waiting;
 }
 
-int run_chain_follow(struct session *session, const struct control_run *first, uint64_t within_ms,
-                     json_t *steps)
+// Returns false if the run is not ok although its round was, because that has left out some nodes.
+static bool is_repaired(struct client *client, const char *job, const struct ledger_round *round)
+{
+    const struct control_request request = round->has_due_time
+                                               ? run_search_period(job, round->time_ms, round->time_ms)
+                                               : run_search_cause(job, &round->cause);
+    bool is_ok = true;
+    client_send(client, &request);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);)
+        if (reply.is.run.task_count && reply.is.run.trigger == round->trigger &&
+            hash_equal(&reply.is.run.cause, &round->cause) &&
+            (!round->has_due_time || reply.is.run.due_ms == round->time_ms))
+            is_ok = reply.is.run.status == LEDGER_OK;
+    return is_ok;
+}
+
+int run_chain_follow(struct session *session, const struct control_run *first,
+                     const struct run_request *request, json_t *steps)
 {
     CLEANUP(chain_deinit)
     struct chain chain = {.client = &session->client,
-                          .within_ms = within_ms,
+                          .within_ms = (uint64_t)(request->not_after_ms - request->not_before_ms),
                           .progress_ms = clock_now_ms(),
                           .first_ms = first->due_ms,
                           .is_retry = control_run_is_retry(first),
@@ -276,8 +282,15 @@ int run_chain_follow(struct session *session, const struct control_run *first, u
     RETURN_IF_ERROR(graph_load(&chain.graph, session));
     chain.notes = base_alloc(chain.graph.count + 1, sizeof *chain.notes);
     const struct graph_job *job = graph_find(&chain.graph, occurrence.job);
+    struct control_run row = *first;
+    row.root.round = request->root.round;
+    if (row.root.round.number && row.status == LEDGER_OK &&
+        !is_repaired(chain.client, occurrence.job, &row.root.round))
+        return print_failure("other nodes of that run have not succeeded, so the chain is not followed; "
+                             "`katydid runs %s --failed` lists them",
+                             name_short_job(occurrence.job));
     if (job)
-        expect_downstream(&chain, job, occurrence, first);
+        expect_downstream(&chain, job, occurrence, &row);
     while (read_steps(&chain))
         changes_await(chain.client, chain.progress_ms);
     for (size_t i = 0; i < chain.graph.count; i++)

@@ -18,7 +18,6 @@ enum query_owner {
     QUERY_TAKEOVER,
     QUERY_RUN_LOG,
     QUERY_JOIN,
-    QUERY_RETRY,
     QUERY_CIRCUIT_BREAKER,
     QUERY_HEALTH,         // a job's recent runs
     QUERY_LATEST,         // its last success and failure, however old

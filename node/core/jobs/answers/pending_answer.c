@@ -80,6 +80,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     answer->at_ms = request->at_ms;
     answer->limit = request->limit;
     answer->failed = request->failed;
+    answer->omits_later_rounds = request->omits_later_rounds;
     answer->duplicates = request->duplicates;
     answer->follow = request->follow;
     answer->local = request->local;

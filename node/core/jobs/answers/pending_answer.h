@@ -57,6 +57,7 @@ struct answer_list {            // filter and progress of a job listing (api/api
     char search[NAME_JOB_SIZE]; // search text, in upper case
     char after[NAME_JOB_SIZE];
     char last[NAME_JOB_SIZE]; // name of the last job examined
+    bool omits_later_rounds;
     bool failed, conflicts, paused, graph;
     struct node_id *owners; // owned; owners to filter by, or empty for any owner
     size_t owner_count;
@@ -187,6 +188,7 @@ struct answer {
     struct hash cause;
     int64_t at_ms;
     uint32_t limit;
+    bool omits_later_rounds;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
     bool only_replicas; // like `replicas`, but also for a job that runs on every node
     bool without_jobs;  // for a STATUS request
@@ -265,6 +267,8 @@ struct answer_stream {
 
 struct answer_summary {
     struct ledger_occurrence run;
+    struct hash round; // the cause of the round that it ends
+
     enum ledger_status status;
     struct content_ref files;
 };

@@ -4,7 +4,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/causes/retried_task.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
@@ -90,15 +89,13 @@ void completions_view_init(struct completions_view *view, const struct trigger_s
     init_span(view, sources, job, replaced, (struct span){0, sources->completions.count});
 }
 
-// Returns true if a run can depend on several results: those of a join, or a retry and the task that it
-// repeats.
-static bool combines_results(const struct trigger_sources *sources, const struct job *job)
+static bool has_join(const struct trigger_sources *sources, const struct job *job)
 {
     const struct definition *definition = jobs_definition(sources->jobs, job);
     for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].all)
             return true;
-    return job->spec.is_per_node;
+    return false;
 }
 
 void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,
@@ -115,11 +112,12 @@ void completions_view_init_cause(struct completions_view *view, const struct tri
                                  const struct job *job, const struct hash *cause)
 {
     const struct completions *store = &sources->completions;
-    size_t end = combines_results(sources, job) ? 0 : store->count;
-    while (end && !hash_equal(&store->items[end - 1]->result.occurrence.hash, cause))
+    size_t end = has_join(sources, job) ? 0 : store->count;
+    while (end && !hash_equal(&store->items[end - 1]->result.round.hash, cause))
         end--;
     // A success is the last word on its run, whereas a failure may be one of several attempts
-    const bool is_enough = end && store->items[end - 1]->result.status == LEDGER_OK;
+    const bool is_enough = end && store->items[end - 1]->result.status == LEDGER_OK &&
+                           completions_is_followed(sources, job, store->items[end - 1]);
     init_span(view, sources, job, NULL,
               is_enough ? (struct span){end - 1, end} : (struct span){0, store->count});
 }
@@ -146,11 +144,7 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     ret->count = upstream_choose(of, view->results, view->count, newest, ret->chosen);
     for (size_t i = 0; i < ret->count; i++)
         chosen[i] = view->results[ret->chosen[i]];
-    if (!ret->count || !upstream_cause(of, chosen, ret->count, &ret->cause))
-        return false;
-    if (!of->trigger->all)
-        ret->cause = retried_task_origin(of, view, newest)->result.occurrence.hash;
-    return true;
+    return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
 
 int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)

@@ -229,7 +229,7 @@ static struct attempts_key key_after(const struct trigger_sources *sources,
     struct attempts_key key = {.schedule_version = downstream->schedule_version,
                                .trigger = downstream->trigger,
                                .target = jobs_target(sources->jobs, job),
-                               .cause = item->result.occurrence.hash};
+                               .cause = upstream_single_cause(downstream->outcome, &item->result)};
     if (jobs_find_trigger(job, key.schedule_version, key.trigger) && job->triggers[key.trigger].join) {
         const struct upstream_trigger of = completions_trigger(sources, job, key.trigger);
         const struct upstream_key shared = upstream_key_of(&of, &item->result);
@@ -292,10 +292,7 @@ static bool is_consumed(const struct trigger_sources *sources, const struct comp
             (downstream->job->spec.is_per_node && run_target_of(&item->occurrence.target) == RUN_ANY_NODE))
             return false;
     }
-    // A retry refers to the earlier results of its task
-    return !has_open_run(sources, item) && has_run &&
-           !(completions_is_per_node(item) &&
-             (item->result.status != LEDGER_OK || item->occurrence.trigger == OCCURRENCE_RUN_REQUEST));
+    return has_run && !has_open_run(sources, item);
 }
 
 static void remove_item(struct trigger_sources *sources, size_t at)
@@ -363,10 +360,9 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->arrived_ms = sources->self->is_ready ? sources->self->wall_ms : 0;
     item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
+    item->result = upstream_result_of(row);
     item->result.job = item->occurrence.job;
-    item->result.occurrence = row_upstream_id(row, &item->occurrence);
-    item->result.due_ms = item->occurrence.due_ms;
-    item->result.root = row_root(row);
+    item->result.status = fields->result.status;
     *APPEND(store->items, store->count, store->capacity) = item;
     store->size += item->envelope.size;
     NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job)
@@ -477,7 +473,7 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
     const bool has_begun = !is_untriggered(row) || inquiry_find(sources->self, INQUIRY_SUMMARY, &run);
     if (has_begun && row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
-        summaries_note(sources, task, row_status(row));
+        summaries_note(sources, row);
     return job->spec.is_per_node && node_id_equal(&task->target, &sources->self->id);
 }
 

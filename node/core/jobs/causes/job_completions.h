@@ -89,9 +89,7 @@ struct completions {
     bool is_stale;                // the job table changed, so the downstream list must be rebuilt
     char (*woken)[NAME_JOB_SIZE]; // owned, sorted; see completions_wake()
     size_t woken_count, woken_capacity;
-    uint64_t serial;              // sequence number of the newest item
-    uint64_t recalled;            // retried_task_recall() has seen the items up to this one
-    struct ledger_root recalling; // the root whose records it is reading, or zero
+    uint64_t serial; // sequence number of the newest item
 };
 
 struct completions_view {            // the completions relevant to one downstream job, in order of arrival
@@ -175,7 +173,7 @@ int64_t completions_last_end_ms(const struct completions_view *view, const struc
 void completions_save(const struct completions_item *item, struct buffer *out);
 // Reads one such item into the `record`, `index` and `envelope` of a row, and returns its `position`.
 uint32_t completions_read_proof(struct reader *reader, struct event_row *ret_row);
-// Adds a row from the disk. An old one can complete a join's key or stand behind a retry, but triggers
+// Adds a row from the disk. An old one can complete a join's key, but triggers
 // nothing itself.
 void completions_recall(struct trigger_sources *sources, const struct event_row *row);
 // Adds the items of such a proof again if they have been evicted. They trigger nothing.

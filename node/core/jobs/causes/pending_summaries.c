@@ -9,6 +9,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/row_accessors.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -117,19 +118,23 @@ bool summaries_has_room(const struct self *self, const char *job)
     return false;
 }
 
-void summaries_note(struct trigger_sources *sources, const struct ledger_occurrence *task,
-                    enum ledger_status status)
+void summaries_note(struct trigger_sources *sources, const struct event_row *row)
 {
+    const struct ledger_occurrence *task = row_occurrence(row);
     struct self *self = sources->self;
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
     if (summaries_has_room(self, task->job) || inquiry_find(self, INQUIRY_SUMMARY, &run)) {
-        summaries_open(self, run)->has_failure |= status != LEDGER_OK;
+        struct summaries_item *item = summaries_open(self, run);
+        item->has_failure |= row_status(row) != LEDGER_OK;
+        item->round = *row_round(row);
         return;
     }
     const struct ledger_occurrence subject = inquiry_about(task->job);
     struct summaries_search *search =
         inquiry_open(self, INQUIRY_SUMMARY_SEARCH, &subject, GATHER_MS, sizeof *search)->detail;
-    const int64_t since_ms = task->due_ms ? task->due_ms : self->wall_ms - SUMMARIES_EXPIRY_MS;
+    const int64_t since_ms = row_round(row)->number ? row_round(row)->time_ms
+                             : task->due_ms         ? task->due_ms
+                                                    : self->wall_ms - SUMMARIES_EXPIRY_MS;
     search->next_since_ms = search->next_since_ms ? MIN_OF(search->next_since_ms, since_ms) : since_ms;
 }

@@ -12,6 +12,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 
+struct event_row;
 struct job;
 struct trigger_sources;
 
@@ -38,9 +39,7 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     bool is_done;          // the summary of a success has arrived
     bool has_failure;      // a task has ended with an outcome other than ok
     bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
-    // For a run that may be one half of a split retry (reconcile/split_retry.h)
-    enum { SPLIT_UNCHECKED, SPLIT_CHECKING, SPLIT_SUCCEEDED } split;
-    int64_t root_ms; // time of the run's root, set together with SPLIT_CHECKING
+    struct ledger_round round; // if the subject is a retry
 };
 
 struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times
@@ -51,9 +50,8 @@ struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall ti
 // Returns the run's item, which is checked soon. `run` may be one of its tasks.
 struct summaries_item *summaries_open(struct self *self, struct ledger_occurrence run);
 bool summaries_has_room(const struct self *self, const char *job);
-// Notes that a task has ended with `status`. Without room, the job's history is searched for it later.
-void summaries_note(struct trigger_sources *sources, const struct ledger_occurrence *task,
-                    enum ledger_status status);
+// Notes that a task has ended. Without room, the job's history is searched for it later.
+void summaries_note(struct trigger_sources *sources, const struct event_row *row);
 // Logs that the run will get no summary from this node, and makes its job unhealthy if a downstream job may
 // have waited for it. `why` is REASON_SUMMARY_EXPIRED, _PRUNED or _EDITED.
 void summaries_give_up(struct trigger_sources *sources, const struct inquiry *inquiry, enum reason_code why);

@@ -72,7 +72,7 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
             root = row->body.root;
         else if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
-        if (job->spec.is_per_node && placement_find_request(sources->jobs, key))
+        if (job->spec.is_per_node && !root.round.number && placement_find_request(sources->jobs, key))
             root.request = key->cause;
     } else if (run_version_trigger_kind(sources->jobs, job, key) == DEFINITION_AFTER) {
         completions_root(sources, job, key, &root);

@@ -2,7 +2,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "node/core/jobs/causes/retried_task.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/node_chain.h"
@@ -11,10 +10,14 @@
 #include "proto/record/change_records.h"
 
 // Returns the id of the request that limits the item's run to some nodes, or zero.
-static struct hash request_of(const struct completions_view *view, const struct completions_item *item)
+static struct hash request_of(const struct upstream_trigger *of, const struct completions_view *view,
+                              const struct completions_item *item)
 {
     const struct attempts_key key = attempts_key_of(&item->occurrence, item->occurrence.due_ms);
-    return completions_is_per_node(item) && placement_find_request(view->jobs, &key)
+    const struct hash cause =
+        upstream_single_cause(of->trigger->all ? DEFINITION_OUTCOME_OK : of->trigger->outcome, &item->result);
+    return completions_is_per_node(item) && hash_equal(&cause, &item->result.round.hash) &&
+                   placement_find_request(view->jobs, &key)
                ? key.cause
                : item->result.root.request;
 }
@@ -28,14 +31,11 @@ struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const 
         root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
     if (!view->is_per_node)
         return root;
-    if (!of->trigger->all) { // a task that follows a retry may complete the original run
-        const struct completions_item *origin = retried_task_origin(of, view, chosen[0]);
-        root.request = request_of(view, origin);
-        root.lineage = origin->result.root.lineage;
-    }
+    if (!of->trigger->all)
+        root.request = request_of(of, view, view->items[chosen[0]]);
     // A join has one run per key, so only the request that began the chain limits it, and a retry does not
     for (size_t i = 0; of->trigger->all && i < count; i++) {
-        const struct hash request = request_of(view, view->items[chosen[i]]);
+        const struct hash request = request_of(of, view, view->items[chosen[i]]);
         if (hash_equal(&request, &root.cause))
             root.request = request;
     }

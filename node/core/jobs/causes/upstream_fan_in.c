@@ -1,6 +1,9 @@
 #include "node/core/jobs/causes/upstream_fan_in.h"
 
 #include "node/calendar/join_window.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 #include "proto/base/text.h"
 #include "proto/record/transient_job.h"
 
@@ -11,6 +14,25 @@ static bool is_wildcard(const char *pattern)
 {
     const char *slash = strrchr(pattern, '/'), *name = slash ? slash + 1 : pattern;
     return name[0] && name[strspn(name, "*")] == 0;
+}
+
+struct upstream_result upstream_result_of(const struct event_row *row)
+{
+    const struct ledger_occurrence *own = row_occurrence(row), run = ledger_round_run(row_round(row), own);
+    const struct ledger_root root = row_root(row);
+    const bool is_per_node = row_is_summary(row) || run_target_of(&own->target) != RUN_ANY_NODE;
+    const struct occurrence_id id = occurrence_id_as_upstream(&run, &root, is_per_node);
+    return (struct upstream_result){.occurrence = id,
+                                    .round = row_round(row)->number ? occurrence_id_of_run(own) : id,
+                                    .due_ms = run.due_ms,
+                                    .root = root,
+                                    .status = row_status(row),
+                                    .ended_ms = row_written_ms(row)};
+}
+
+struct hash upstream_single_cause(enum definition_outcome outcome, const struct upstream_result *result)
+{
+    return outcome == DEFINITION_OUTCOME_OK ? result->occurrence.hash : result->round.hash;
 }
 
 bool upstream_is_hook(const struct definition *definition)
@@ -169,7 +191,7 @@ bool upstream_cause(const struct upstream_trigger *of, const struct upstream_res
         if (count != 1 || !upstream_is_named(trigger, of->downstream, chosen->job, chosen->is_hook) ||
             !upstream_fits(trigger, chosen->status))
             return false;
-        *ret_cause = chosen->occurrence.hash;
+        *ret_cause = upstream_single_cause(trigger->outcome, chosen);
         return true;
     }
     if (count != trigger->job_count || (window_is_set(trigger) && !of->window))

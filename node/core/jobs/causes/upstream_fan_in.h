@@ -19,17 +19,25 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
+struct event_row;
 struct trigger;
 
 struct upstream_result {
-    const char *job; // "namespace/name"; borrowed
-    struct occurrence_id occurrence;
+    const char *job;                 // "namespace/name"; borrowed
+    struct occurrence_id occurrence; // of the run, in any round
+    struct occurrence_id round;      // the same in the first round, and another in each retry
     int64_t due_ms; // due time before jitter (the first, if the result covers several), or 0 if there is none
     struct ledger_root root;
     enum ledger_status status;
     int64_t ended_ms;
     bool is_hook; // the upstream job itself depends on `*` or on a whole namespace, as far as this node knows
 };
+
+// Describes the first run of a result or skip record, except for `job` and `is_hook`.
+struct upstream_result upstream_result_of(const struct event_row *row);
+// Returns the cause of the run that `result` starts through a trigger that is no join. A run succeeds only
+// once, whichever round does it. A trigger that also takes other outcomes fires again in each round.
+struct hash upstream_single_cause(enum definition_outcome outcome, const struct upstream_result *result);
 
 // Returns true if the job is a hook: one of its triggers depends on all jobs, or on a whole namespace.
 bool upstream_is_hook(const struct definition *definition);

@@ -9,7 +9,6 @@
 #include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
-#include "node/core/jobs/causes/retried_task.h"
 #include "node/core/jobs/causes/targeted_chain.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
@@ -101,13 +100,9 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
     bool is_found = find_upstreams(sources, job, key, &view, &found);
-    // The result of a retry is followed by that of the repeated task, if the cause comes from there
-    const struct completions_item *repeated = is_found ? retried_task_find(&view, found.chosen[0]) : NULL;
-    const bool has_repeated = repeated && hash_equal(&repeated->result.occurrence.hash, &key->cause);
     // Position 0 is sent last, because the runner may judge the start as soon as it has that one.
-    for (size_t i = is_found ? found.count + has_repeated : 0; i-- > 0;) {
-        const struct completions_item *item = i < found.count ? view.items[found.chosen[i]] : repeated;
-        assert(item);
+    for (size_t i = is_found ? found.count : 0; i-- > 0;) {
+        const struct completions_item *item = view.items[found.chosen[i]];
         prove_signer(sources, item);
         const struct ledger_occurrence downstream = jobs_occurrence(job, key);
         const struct frame frame = {.kind = FRAME_PROOF,

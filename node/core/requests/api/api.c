@@ -113,11 +113,10 @@ static void add_summary(struct answer *answer, const struct event_row *row)
 {
     const struct content_ref files =
         row->kind == EVENT_ROW_RESULT ? row->is.result.files : (struct content_ref){0};
-    const struct ledger_root root = row_root(row);
-    if ((answer->on_done || files.size_bytes || ledger_root_is_targeted(&root)) &&
-        answer->summary_count < SUMMARY_COUNT_MAX)
+    if ((answer->on_done || files.size_bytes) && answer->summary_count < SUMMARY_COUNT_MAX)
         *APPEND(answer->summaries, answer->summary_count, answer->summary_capacity) =
-            (struct answer_summary){*row_occurrence(row), row_status(row), files};
+            (struct answer_summary){ledger_round_run(row_round(row), row_occurrence(row)),
+                                    row_occurrence(row)->cause, row_status(row), files};
 }
 
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)

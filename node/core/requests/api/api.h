@@ -192,6 +192,7 @@ void api_reply_tasks(struct api *api, const struct answer *answer, const struct 
 // times; such entries are split so that each due time appears only once. A due time that also has its own
 // entry keeps the skip status of the series.
 void api_split_history(const struct api *api, struct answer *answer);
+void api_merge_rounds(struct answer *answer); // its first step, history_merge_rounds()
 // Adds rows for the occurrences that have no record because this node cannot know whether they ran
 // (job/open_occurrences.h). Call after api_split_history() and before sorting.
 void api_add_open_rows(const struct api *api, const struct answer *answer, struct history *history);

@@ -247,6 +247,7 @@ bool api_logs_accept(struct api *api, struct answer *answer, const struct histor
 
 static void search_done(struct api *api, struct answer *answer)
 {
+    api_merge_rounds(answer);
     api_sort_history(api, answer, &answer->history);
     if (api_query_live_copy(api, answer))
         return;

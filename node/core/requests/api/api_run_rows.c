@@ -4,6 +4,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/start_time_jitter.h"
@@ -13,6 +14,7 @@
 #include "node/core/requests/runs/run_tally.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/history_rows.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
@@ -206,6 +208,12 @@ static void fill_fanout_row(const struct api *api, const struct history_item *fa
         row->owner = "";
         return;
     }
+    if (row->round > 1 && row->status == outcome.status) { // the result counts only its own round's tasks
+        *reason = run_outcome_explain(&outcome, "tasks");
+        row->reason = collection_failure_find(row->reason) || history_has_open_attempt(fanout)
+                          ? row->reason
+                          : reason->packed;
+    }
     if (row->status != LEDGER_OPEN && !was_resumed(api, fanout, run))
         return;
     row->status = LEDGER_OPEN;
@@ -263,6 +271,13 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
                               .cause = due->key.cause,
                               .target = due->key.target,
                               .root = ledger_root_of(&due->root, due->key.due_ms),
+                              .round = history_round(due),
+                              .schedule_version = due->key.schedule_version,
+                              .has_due_time = due->key.due_ms != 0,
+                              .root_request = due->key.due_ms && placement_find_request(api->jobs, &due->key)
+                                                  ? due->key.cause
+                                                  : due->root.request,
+                              .root_scope = due->root.scope,
                               .is_task = due->is_task,
                               .task_number = spread_task_of(&due->key.target).number,
                               .task_text = "",
@@ -311,6 +326,13 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
         explain_cut_off(api, due, &row, &texts->reason);
     if (row.status == LEDGER_OPEN)
         explain_reboot(api, due, 1 + due->task_count, &row, &texts->reason);
+    if (due->later_reason) {
+        struct reason both = {0};
+        reason_append(&both, row.reason);
+        reason_append(&both, due->later_reason);
+        texts->reason = both;
+        row.reason = texts->reason.packed;
+    }
     return row;
 }
 
@@ -474,8 +496,18 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
     }
 }
 
+void api_merge_rounds(struct answer *answer)
+{
+    const bool is_exact =
+        answer->run_prefix[0] && (answer->omits_later_rounds || answer->kind == CONTROL_LOGS);
+    const struct history_item *named =
+        is_exact ? api_find_run(answer, &(const struct history_run *){0}) : NULL;
+    history_merge_rounds(&answer->history, named ? named->root.round.number : UINT16_MAX);
+}
+
 void api_split_history(const struct api *api, struct answer *answer)
 {
+    api_merge_rounds(answer);
     tally_split(api->ingest, &answer->history);
 }
 

@@ -75,13 +75,25 @@ static struct control_why nearest_due(const struct job *job, int64_t at_ms)
     return why;
 }
 
-static void query_event_log(struct api *api, struct answer *answer)
+// Asks for the entries around the deciding round of `task`, which may be NULL.
+static void query_event_log(struct api *api, struct answer *answer, const struct history_item *task)
 {
+    int64_t at_ms = answer->at_ms;
+    if (task) {
+        struct attempts_key key = task->key;
+        if (task->root.round.number) {
+            key = (struct attempts_key){
+                .trigger = OCCURRENCE_RUN_REQUEST, .target = key.target, .cause = task->retry};
+            at_ms = task->run_count ? task->runs[0].first_claimed_ms : task->at_ms;
+        }
+        const struct ledger_occurrence of = attempts_occurrence(task->job, task->incarnation, &key);
+        answer->cause = occurrence_id_of(&of).hash;
+    }
     answer->stage = ANSWER_FOLLOWING;
     struct effect_query query = {.kind = EFFECT_QUERY_EVENT_LOG,
                                  .job = answer->job,
-                                 .since_ms = answer->at_ms - ANSWER_WHY_AROUND_MS,
-                                 .until_ms = answer->at_ms + ANSWER_WHY_AROUND_MS,
+                                 .since_ms = at_ms - ANSWER_WHY_AROUND_MS,
+                                 .until_ms = at_ms + ANSWER_WHY_AROUND_MS,
                                  .limit = ANSWER_WHY_LINE_MAX + 1};
     peer_query_fleet(api->ingest, answer, &query);
 }
@@ -208,7 +220,8 @@ static void add_replica_line(struct api *api, struct answer *answer, const struc
 // supplied one. The log has none if the request waited for a long time or no node accepted it.
 static void add_request_line(struct api *api, struct answer *answer, const struct history_item *due)
 {
-    const struct table_run_request *row = jobs_find_request(api->jobs, &due->key.cause);
+    const struct table_run_request *row =
+        jobs_find_request(api->jobs, due->root.round.number ? &due->retry : &due->key.cause);
     if (!row)
         return;
     for (size_t i = 0; i < answer->line_count; i++)
@@ -222,11 +235,13 @@ static void add_request_line(struct api *api, struct answer *answer, const struc
 static void add_due_lines(struct api *api, struct answer *answer, const struct history_item *due)
 {
     add_request_line(api, answer, due);
-    for (size_t i = 0; i < due->run_count; i++) {
+    for (size_t i = 0; i < due->other_count + due->run_count; i++) {
+        const struct history_run *run =
+            i < due->other_count ? &due->others[i] : &due->runs[i - due->other_count];
         if (due->task_count)
-            add_fanout_lines(answer, &due->runs[i]);
+            add_fanout_lines(answer, run);
         else
-            add_run_lines(api, answer, &due->runs[i]);
+            add_run_lines(api, answer, run);
     }
     const struct answer_line skipped = {.at_ms = due->at_ms, .node = due->skipped_by};
     if (due->skip != LEDGER_OPEN && due->count > 1)
@@ -562,14 +577,9 @@ void api_why_done(struct api *api, struct answer *answer)
             answer->at_ms = newest_ms(api, answer, due);
             due = choose_due(api, answer);
         }
-        if (due) {
-            const struct ledger_occurrence of =
-                attempts_occurrence(due->job, due->incarnation, &choose_task(api, answer, due)->key);
-            answer->cause = occurrence_id_of(&of).hash;
-        }
         if (due && due->count == 1)
             answer->at_ms = history_time_ms(due);
-        query_event_log(api, answer);
+        query_event_log(api, answer, choose_task(api, answer, due));
         return;
     }
     const struct history_item *task = choose_task(api, answer, due);

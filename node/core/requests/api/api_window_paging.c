@@ -87,6 +87,7 @@ static size_t sort_bucket(struct api *api, struct answer *answer)
 {
     struct history *bucket = &answer->page->buckets[answer->page->sorted_count++].rows;
     size_t count = bucket->count;
+    history_merge_rounds(bucket, UINT16_MAX);
     tally_clip(api->ingest, bucket, answer->at_ms, answer->page->until_ms);
     api_sort_history(api, answer, bucket);
     if (answer->search.filter.kind) {

@@ -258,6 +258,7 @@ void run_counter_continue(struct api *api, struct answer *answer, struct buffer 
 
 static void fold_runs(struct api *api, struct answer *answer, int64_t after_ms)
 {
+    api_merge_rounds(answer);
     tally_clip(api->ingest, &answer->history, after_ms, answer->at_ms);
     api_sort_history(api, answer, &answer->history);
 }

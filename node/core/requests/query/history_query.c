@@ -31,11 +31,3 @@ bool query_is_complete(const struct ingest *ingest, const struct answer *answer)
             return false;
     return true;
 }
-
-void query_add_root(struct effect_query *filter, int64_t root_ms, int64_t near_ms)
-{
-    enum { NEAR_MS = 3600 * 1000 };
-    filter->kind = EFFECT_QUERY_ROOT_TASKS;
-    filter->root_ms = root_ms;
-    filter->since_ms = root_ms ? root_ms : near_ms - NEAR_MS;
-}

@@ -23,8 +23,5 @@ struct answer *query_start(struct ingest *ingest, struct effect_query filter, en
 
 // Returns true if every node that is online has answered.
 bool query_is_complete(const struct ingest *ingest, const struct answer *answer);
-// Extends a query by cause to the job's tasks whose root has the time `root_ms`. The store cannot tell roots
-// without a time apart, so for 0 it reads only from an hour before wall time `near_ms`.
-void query_add_root(struct effect_query *filter, int64_t root_ms, int64_t near_ms);
 
 #endif

@@ -92,7 +92,6 @@ static const enum message_type HISTORY_TYPES[] = {
     [EFFECT_QUERY_SEGMENTS] = MESSAGE_QUERY_OUTPUT,
     [EFFECT_QUERY_EVENT_LOG] = MESSAGE_QUERY_EVENT_LOG,
     [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
-    [EFFECT_QUERY_ROOT_TASKS] = MESSAGE_QUERY_CAUSE,
 };
 
 static bool looks_for_runs(enum effect_query_kind kind)
@@ -135,10 +134,6 @@ static struct message_query message_of(const struct answer *answer, const struct
                                     .known_digest = query->known_digest,
                                     .subscribes = !hash_is_zero(&answer->topic),
                                     .failed = query->failed};
-    if (query->kind == EFFECT_QUERY_ROOT_TASKS) {
-        message.first_segment = 1;
-        message.until_ms = query->root_ms;
-    }
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
     return message;
@@ -188,8 +183,7 @@ static bool may_be_large(const struct ingest *ingest, const struct answer *answe
 {
     if (query->kind == EFFECT_QUERY_RUNS && query->limit > PARALLEL_LIMIT_MAX && !answer->on_done)
         return true;
-    return (looks_for_runs(query->kind) || query->kind == EFFECT_QUERY_CAUSE ||
-            query->kind == EFFECT_QUERY_ROOT_TASKS) &&
+    return (looks_for_runs(query->kind) || query->kind == EFFECT_QUERY_CAUSE) &&
            (!hash_is_zero(&answer->topic) || worker_are_many(ingest->jobs, NULL));
 }
 
@@ -486,9 +480,6 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
     if (is_shown_all(ingest, incoming)) {
         query.filter = message->filter;
         query.known_digest = message->known_digest;
-        query.root_ms = message->until_ms;
-        if (kind == EFFECT_QUERY_CAUSE && message->first_segment == 1)
-            query.kind = EFFECT_QUERY_ROOT_TASKS;
     }
     if (message->subscribes && links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))
         topics_subscribe_node(ingest->answers, from, topics_of_query(&query));

@@ -16,6 +16,16 @@
 
 enum { PAGE_RUN_COUNT = BOUND(64, 4), PAGE_DOUBLING_MAX = 4, PAGE_ROW_COUNT = 1000 };
 
+struct effect_query inquiry_of_run(const char *job, struct ledger_occurrence run)
+{
+    return (struct effect_query){.kind = run.due_ms ? EFFECT_QUERY_DUE : EFFECT_QUERY_CAUSE,
+                                 .job = job,
+                                 .cause = run.cause,
+                                 .since_ms = run.due_ms,
+                                 .until_ms = run.due_ms,
+                                 .limit = 1};
+}
+
 struct effect_query inquiry_page(const struct inquiry *inquiry, const char *job, int64_t until_ms)
 {
     return (struct effect_query){.kind = EFFECT_QUERY_RUNS,

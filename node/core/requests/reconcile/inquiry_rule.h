@@ -36,6 +36,8 @@ struct inquiry_rule {
         wait_max_ms; // bounds of the pause, which grows with the time since the last inquiry_open()
 };
 
+// Returns the filter for all tasks and rounds of a run. It borrows `job`.
+struct effect_query inquiry_of_run(const char *job, struct ledger_occurrence run);
 // Returns the filter for the next page of a job's history, newest first, up to wall time `until_ms`.
 struct effect_query inquiry_page(const struct inquiry *inquiry, const char *job, int64_t until_ms);
 // Advances past the page in `history`. Returns false, and goes back to the first page, if it was the last.

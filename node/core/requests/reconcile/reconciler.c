@@ -100,13 +100,7 @@ static void on_row(void *context, const struct event_row *row)
 static void ask(struct ingest *ingest, struct inquiry *inquiry)
 {
     const struct ledger_occurrence *run = &inquiry->subject;
-    struct inquiry_query query = {.filter = {.kind = run->due_ms ? EFFECT_QUERY_DUE : EFFECT_QUERY_CAUSE,
-                                             .job = run->job,
-                                             .cause = run->cause,
-                                             .since_ms = run->due_ms,
-                                             .until_ms = run->due_ms,
-                                             .limit = 1},
-                                  .reach = QUERY_FLEET};
+    struct inquiry_query query = {.filter = inquiry_of_run(run->job, *run), .reach = QUERY_FLEET};
     const enum inquiry_next_step next = RULES[inquiry->kind]->ask(ingest, inquiry, &query);
     if (next != INQUIRY_ASK) {
         conclude(ingest, inquiry, next);

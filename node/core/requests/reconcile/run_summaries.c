@@ -17,9 +17,9 @@
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
-#include "node/core/requests/reconcile/split_retry.h"
 #include "node/core/requests/runs/run_tally.h"
 #include "node/ledger/collection_failure.h"
+#include "node/ledger/history_node_runs.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/record_signer.h"
 #include "node/ledger/row_accessors.h"
@@ -37,21 +37,21 @@ static struct job *find_job(const struct ingest *ingest, const struct ledger_occ
     return job && job->row && job->spec.is_per_node && owner_is_replica(ingest->jobs, job) ? job : NULL;
 }
 
-static bool is_summary_of(const struct answer_summary *summary, const struct history_item *row)
+static struct ledger_occurrence run_of(const struct inquiry *inquiry)
 {
-    struct ledger_occurrence run = attempts_occurrence(row->job, row->incarnation, &row->key);
-    run.target = (struct node_id){{0}};
-    return attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms);
+    return ledger_round_run(&((const struct summaries_item *)inquiry->detail)->round, &inquiry->subject);
 }
 
-// Returns the run's summary with the highest status, or NULL.
-static const struct answer_summary *find_summary(const struct answer *answer, const struct history_item *run)
+// Returns the highest status among the summaries of the inquiry's round, or LEDGER_OPEN.
+static enum ledger_status written_status(const struct answer *answer, const struct inquiry *inquiry)
 {
-    const struct answer_summary *best = NULL;
+    const struct ledger_occurrence run = run_of(inquiry);
+    enum ledger_status best = LEDGER_OPEN;
     for (size_t i = 0; i < answer->summary_count; i++) {
         const struct answer_summary *summary = &answer->summaries[i];
-        if (is_summary_of(summary, run))
-            best = best && best->status >= summary->status ? best : summary;
+        if (attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms) &&
+            (summary->status == LEDGER_OK || hash_equal(&summary->round, &inquiry->subject.cause)))
+            best = MAX_OF(best, summary->status);
     }
     return best;
 }
@@ -74,15 +74,16 @@ static bool has_files(const struct history_item *run)
     return false;
 }
 
-// Writes the run's summary as occurrence `as`, from which the downstream runs get their cause.
 static void write_summary(struct ingest *ingest, const struct job *job, const struct inquiry *inquiry,
-                          const struct history_item *run, const struct ledger_occurrence *as)
+                          const struct history_item *run)
 {
-    const struct occurrence_id id = occurrence_id_of(as);
+    const struct occurrence_id id = occurrence_id_of(&inquiry->subject);
     const struct run_outcome outcome = tally_outcome(ingest, run);
     struct reason reason = run_outcome_explain(&outcome, "nodes");
-    struct ledger_result result = {.occurrence = *as,
-                                   .root = inquiry->subject.due_ms ? (struct ledger_root){0} : run->root,
+    struct ledger_result result = {.occurrence = inquiry->subject,
+                                   .root = inquiry->subject.due_ms
+                                               ? (struct ledger_root){0}
+                                               : ledger_root_of(&run->root, run->key.due_ms),
                                    .run = run_id_of(&id, &ingest->self->id, ingest->self->generation, 1),
                                    .attempt = 1,
                                    .status = outcome.status,
@@ -92,9 +93,10 @@ static void write_summary(struct ingest *ingest, const struct job *job, const st
                                    .generation = ingest->self->generation,
                                    .definition = job->spec.definition_id,
                                    .is_summary = true};
+    result.root.round = ((const struct summaries_item *)inquiry->detail)->round;
+    if (result.root.round.number) // the votes of a downstream run tell the rounds apart by it
+        result.root.lineage = 0;
     // The run ends with its last task, or else when the wait for the missing ones is over.
-    if (((const struct summaries_item *)inquiry->detail)->split == SPLIT_SUCCEEDED)
-        result.ended_ms = ingest->self->wall_ms;
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         const struct history_run *attempt = history_deciding_run(task);
         int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
@@ -123,22 +125,35 @@ static bool is_writer(const struct ingest *ingest, const struct job *job, enum l
     return status != LEDGER_OK && rank.count && node_id_equal(&rank.nodes[0], &ingest->self->id);
 }
 
-static const struct history_item *find_run(const struct ingest *ingest, struct answer *answer,
-                                           const struct inquiry *inquiry)
+static const struct history_item *group(const struct ingest *ingest, struct answer *answer,
+                                        struct ledger_occurrence of)
 {
-    const struct summaries_item *item = inquiry->detail;
-    const struct ledger_occurrence *of = &inquiry->subject;
-    struct history_item wanted = {.incarnation = of->incarnation, .key = attempts_key_of(of, of->due_ms)};
-    memcpy(wanted.job, of->job, sizeof wanted.job);
-    // Ignore the low-water marks, or the tasks that remain would pass for the whole run. Once a split retry
-    // has succeeded, expect no further tasks.
-    answer->history_end.deleted_ms = item->split == SPLIT_SUCCEEDED ? INT64_MAX : 0;
-    tally_clip(ingest, &answer->history, of->due_ms - 1, of->due_ms);
+    struct history_item wanted = {.incarnation = of.incarnation, .key = attempts_key_of(&of, of.due_ms)};
+    memcpy(wanted.job, of.job, sizeof wanted.job);
     tally_group(ingest, answer, &answer->history, &wanted);
     for (size_t i = 0; i < answer->history.count; i++)
         if (answer->history.items[i].task_count && history_is_same_run(&answer->history.items[i], &wanted))
             return &answer->history.items[i];
     return NULL;
+}
+
+// Returns the inquiry's round while that has tasks to come, and then the run with all its rounds.
+static const struct history_item *find_run(const struct ingest *ingest, struct answer *answer,
+                                           const struct inquiry *inquiry)
+{
+    const struct ledger_occurrence run = run_of(inquiry);
+    answer->history_end.deleted_ms = 0; // or the tasks that remain would pass for the whole run
+    if (((const struct summaries_item *)inquiry->detail)->round.number) {
+        const struct history_item *round = group(ingest, answer, inquiry->subject);
+        if (!round || tally_outcome(ingest, round).open_count ||
+            (tally_outcome(ingest, round).offline_count &&
+             tally_deadline_ms(ingest, round) >= ingest->self->wall_ms))
+            return round;
+        history_drop_derived(&answer->history);
+    }
+    history_merge_rounds(&answer->history, UINT16_MAX);
+    tally_clip(ingest, &answer->history, run.due_ms - 1, run.due_ms);
+    return group(ingest, answer, run);
 }
 
 // Notes whether the run waits for an online node that has no record of it (alerts/overdue.c reports that).
@@ -258,7 +273,7 @@ static bool leave_to_others(struct ingest *ingest, const struct answer *answer, 
         if (history_deciding_run(task))
             ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
     if (!may_lack_summary(ingest, job, inquiry, deleted_ms, ended_ms) || has_failed_task(ingest, run) ||
-        find_summary(answer, run) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
+        written_status(answer, inquiry) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
         return true;
     if (outcome.open_count || self->wall_ms < ended_ms + SUMMARIES_LATE_MS)
         return false;
@@ -283,17 +298,11 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
         return leave_to_others(ingest, answer, inquiry, run, deleted_ms);
     const struct run_outcome outcome = tally_outcome(ingest, run);
     const int64_t left_ms = tally_deadline_ms(ingest, run) - ingest->self->wall_ms;
-    const struct answer_summary *written = find_summary(answer, run);
     item->began_ms = history_time_ms(run);
     note_absent_tasks(ingest, run, item);
-    if (split_retry_is_possible(ingest, run) &&
-        completions_is_awaited(ingest->sources, job->name, LEDGER_OK)) {
-        item->split = SPLIT_CHECKING;
-        item->root_ms = run->root.time_ms;
-    }
     if (outcome.status == LEDGER_OK && !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
         return true;
-    if (outcome.status != LEDGER_OPEN && written && outcome.status <= written->status)
+    if (outcome.status != LEDGER_OPEN && outcome.status <= written_status(answer, inquiry))
         return true;
     if (left_ms >= 0)
         inquiry_wake(ingest->self, inquiry, (uint64_t)left_ms + 1);
@@ -324,7 +333,7 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
         item->began_ms <= history_start_ms(ingest, job, deleted_ms) &&
         completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
         summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
-    write_summary(ingest, job, inquiry, run, written ? &written->run : &inquiry->subject);
+    write_summary(ingest, job, inquiry, run);
     return true;
 }
 
@@ -334,9 +343,8 @@ static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry
     const struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
     if (!item->is_done && job && !job->spec.is_per_node)
         summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_EDITED);
-    query->reach = item->asks_fleet && item->split != SPLIT_CHECKING ? QUERY_FLEET : QUERY_LOCAL;
-    if (item->split == SPLIT_CHECKING)
-        query_add_root(&query->filter, item->root_ms, item->began_ms);
+    query->reach = item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL;
+    query->filter = inquiry_of_run(inquiry->subject.job, run_of(inquiry));
     return !item->is_done && find_job(ingest, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 
@@ -344,17 +352,10 @@ static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inqui
 {
     struct summaries_item *item = inquiry->detail;
     const struct job *job = find_job(ingest, &inquiry->subject);
-    // The tasks of the original run do not wake this inquiry, so it polls even after a summary of a miss
-    if (item->split == SPLIT_CHECKING) {
-        const struct history_item *run = job ? find_run(ingest, answer, inquiry) : NULL;
-        const bool is_ok = run && split_retry_has_succeeded(ingest, &answer->history, run);
-        item->split = is_ok ? SPLIT_SUCCEEDED : SPLIT_UNCHECKED;
-        return is_ok || (item->asks_fleet && item->ended_ms) ? INQUIRY_ASK : INQUIRY_WAIT;
-    }
     item->is_waiting = true;
     item->asks_fleet = false;
     const bool is_settled = item->is_done || (job && settle(ingest, answer, job, inquiry));
-    return item->split == SPLIT_CHECKING ? INQUIRY_ASK : is_settled ? INQUIRY_SETTLED : INQUIRY_WAIT;
+    return is_settled ? INQUIRY_SETTLED : INQUIRY_WAIT;
 }
 
 const struct inquiry_rule SUMMARY_RULE = {ask, judge, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN,
@@ -384,7 +385,8 @@ static enum inquiry_next_step judge_page(struct ingest *ingest, struct inquiry *
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *task = &answer->history.items[i];
         if (run_target_of(&task->key.target) != RUN_ANY_NODE && !attempts_is_provisional(task->reason))
-            summaries_open(ingest->self, attempts_occurrence(task->job, task->incarnation, &task->key));
+            summaries_open(ingest->self, attempts_occurrence(task->job, task->incarnation, &task->key))
+                ->round = task->root.round;
     }
     search->until_ms = inquiry_turn_page(inquiry, &answer->history) ? inquiry->page_ms : 0;
     return INQUIRY_ASK;

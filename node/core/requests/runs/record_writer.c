@@ -62,10 +62,7 @@ static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry
     size_t count = 0, turn = 0;
     AUTO_FREE struct node_id *absent =
         job && (job->evidence.replica_ms || draft->is_unstarted) ? find_absent(ingest, draft, &count) : NULL;
-    // Behind a retry, a node may join the original run instead (reconcile/split_retry.h).
-    const struct table_run_request *request = jobs_find_request(ingest->jobs, &draft->run.root.request);
-    if (!count ||
-        (request && run_request_is_retry(&request->body) && run_kind_of_key(&draft->run.key) == RUN_EVENT))
+    if (!count)
         return INQUIRY_SETTLED;
     owner_rank(ingest->jobs, job, NULL, 0, &rank);
     while (!draft->is_unstarted && turn < rank.count && !node_id_equal(&rank.nodes[turn], &ingest->self->id))

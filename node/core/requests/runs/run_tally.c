@@ -175,21 +175,7 @@ struct grouping {
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
     bool expects_paced;
-    const struct answer *answer; // that has the rows, or NULL
 };
-
-// Returns true if the run is known to have succeeded, even if it lacks tasks (reconcile/split_retry.h).
-static bool has_ok_summary(const struct answer *answer, const struct history_item *run)
-{
-    const struct ledger_occurrence of = attempts_occurrence(run->job, run->incarnation, &run->key);
-    for (size_t i = 0; answer && i < answer->summary_count; i++) {
-        const struct answer_summary *found = &answer->summaries[i];
-        if (found->status == LEDGER_OK &&
-            attempts_series_overlap(&found->run, found->run.due_ms, &of, of.due_ms))
-            return true;
-    }
-    return false;
-}
 
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
 {
@@ -203,10 +189,9 @@ static struct node_id *find_expected(const void *context, const struct history_i
     *ret_count = 0;
     if (!job || firing.at_ms <= grouping->complete_ms)
         return NULL;
-    const struct table_run_request *targeted = jobs_find_request(ingest->jobs, &run->root.request);
-    if (ledger_root_is_targeted(&run->root) && !targeted) // the request, which names the nodes, has expired
-        return NULL;
-    if (targeted && run_request_is_retry(&targeted->body) && has_ok_summary(grouping->answer, run))
+    const struct hash *request = run->root.round.number ? &run->key.cause : &run->root.request;
+    const struct table_run_request *targeted = jobs_find_request(ingest->jobs, request);
+    if (!hash_is_zero(request) && !targeted) // the request, which names the nodes, has expired
         return NULL;
     struct jobs_reach reach = jobs_reach_of(ingest->jobs, job);
     const struct definition *definition = jobs_definition(ingest->jobs, job);
@@ -267,7 +252,7 @@ void tally_group(const struct ingest *ingest, const struct answer *answer, struc
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {
         ingest, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-        !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id), .answer = answer};
+        .is_own_only = !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id)};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted,
                                                 grouping.is_own_only ? INT64_MAX : grouping.complete_ms,

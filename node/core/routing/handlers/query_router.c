@@ -2,7 +2,6 @@
 
 #include "node/core/core_state.h"
 #include "node/core/fleet/state/query_id.h"
-#include "node/core/jobs/causes/retried_task.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/lost_requests.h"
@@ -76,10 +75,6 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         return;
     case QUERY_RUN_LOG:
         run_events_row(&core->schedule, query, row);
-        return;
-    case QUERY_RETRY:
-        if (signer_counts(signer_check(&core->jobs, row)) && retried_task_wants(&core->sources, row))
-            completions_recall(&core->sources, row);
         return;
     case QUERY_JOIN:
         if (row->kind == EVENT_ROW_META || row->kind == EVENT_ROW_LIST ||
@@ -169,9 +164,6 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_RUN_LOG:
         run_events_rows_done(&core->schedule, query, more);
-        return;
-    case QUERY_RETRY:
-        dependency_trigger_on_recall(&core->sources);
         return;
     case QUERY_JOIN:
         joins_rows_done(&core->sources, query, failed);

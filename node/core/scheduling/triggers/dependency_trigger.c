@@ -6,7 +6,6 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
-#include "node/core/jobs/causes/retried_task.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/targeted_chain.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -76,7 +75,7 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
     if (!row->origin || (trigger->job_count == 1 && origin_of(trigger->jobs[0]) == row->origin))
         return cause_count_since(job, key.trigger, since_ms);
     for (size_t i = 0; i < store->count; i++) {
-        key.cause = store->items[i]->result.occurrence.hash;
+        key.cause = upstream_single_cause(trigger->outcome, &store->items[i]->result);
         count += attempts_claimed_ms(&job->attempts, &key) > since_ms &&
                  origin_of(store->items[i]->occurrence.job) == row->origin;
     }
@@ -266,7 +265,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
         return;
     const struct upstream_key shared = upstream_key_of(of, result);
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
-                                               : retried_task_origin(of, view, index)->result.occurrence.hash;
+                                               : upstream_single_cause(of->trigger->outcome, result);
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
     const struct join_key *joined =
         job->triggers[of->index].join
@@ -286,11 +285,29 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 
+// Returns true if `item` is from a retry without a round, and has started `job` before this node's upgrade.
+// Version 1.1 gave that task another cause.
+static bool has_followed_old_retry(const struct job *job, uint16_t trigger,
+                                   const struct completions_item *item)
+{
+    const struct upstream_result *result = &item->result;
+    const bool may_be_old = job->spec.is_per_node && run_kind_of(&item->occurrence) == RUN_MANUAL &&
+                            hash_equal(&result->round.hash, &result->occurrence.hash);
+    for (size_t i = 0; may_be_old && i < job->attempts.count; i++) {
+        const struct attempts_row *row = &job->attempts.items[i];
+        if (row->key.trigger == trigger && row->earliest_claim_ms >= result->ended_ms &&
+            !hash_equal(&row->root.cause, &item->occurrence.cause) &&
+            upstream_has_key(result, &(struct upstream_key){.root = row->root}))
+            return true;
+    }
+    return false;
+}
+
 // Checks one result of an upstream job against each of `job`'s triggers. Joins are listed by key instead.
 static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
                          size_t newest)
 {
-    const struct completions_item *item = view->items[newest], *repeated = retried_task_find(view, newest);
+    const struct completions_item *item = view->items[newest];
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         CLEANUP(buffer_deinit) struct buffer proof = {0};
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
@@ -303,11 +320,9 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         }
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         if (attempts_is_handled(&job->attempts, &key) ||
-            (!attempts_is_known(&job->attempts, &key) && retried_task_has_triggered(job, i, item)))
+            (!attempts_is_known(&job->attempts, &key) && has_followed_old_retry(job, i, item)))
             continue;
         completions_save(item, &proof);
-        if (repeated)
-            completions_save(repeated, &proof);
         list_run(schedule, job,
                  (struct backlog_row){
                      .key = key, .origin = origin_of(item->occurrence.job), .proof = buffer_view(&proof)},
@@ -330,23 +345,13 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].join)
             joins_advance(schedule->sources, job, i, is_owner || is_replica ? list_join : NULL, schedule);
-    if (*seen == serial || !(is_owner || is_replica) ||
-        (job->spec.is_per_node && !retried_task_recall(schedule->sources)))
+    if (*seen == serial || !(is_owner || is_replica))
         return;
     completions_view_init_since(&view, schedule->sources, job, job->spec.is_per_node ? 0 : *seen);
     for (size_t i = 0; i < view.count; i++)
         if (view.items[i]->serial > *seen && !view.items[i]->is_recalled)
             match_result(schedule, job, &view, i);
     *seen = OWN(job, events).copied_serial = serial;
-}
-
-void dependency_trigger_on_recall(struct trigger_sources *sources)
-{
-    retried_task_rows_done(sources);
-    completions_refresh(sources);
-    for (size_t i = 0; i < sources->completions.downstream_count; i++)
-        if (sources->completions.downstreams[i].job->spec.is_per_node)
-            completions_wake(sources, sources->completions.downstreams[i].job->name);
 }
 
 void dependency_trigger_tick(struct schedule *schedule)

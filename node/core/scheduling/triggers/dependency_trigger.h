@@ -19,8 +19,6 @@ extern const struct backlog_source DEPENDENCY_TRIGGER_SOURCE;
 // If this node is the owner or a replica of `job`, lists its runs for the upstream results that it has not
 // processed yet.
 void dependency_trigger_scan(struct schedule *schedule, struct job *job);
-// Ends the query of retried_task_recall(), and wakes the per-node jobs, whose scans wait for it.
-void dependency_trigger_on_recall(struct trigger_sources *sources);
 // Starts the runs that new upstream results trigger in the jobs that this node owns. Called after every event
 // that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);

@@ -68,6 +68,17 @@ static int by_id(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct node_id));
 }
 
+static void name_round(const struct control_reply *reply, void *context)
+{
+    struct ledger_root *root = context;
+    const struct control_run *run = &reply->is.run;
+    if (reply->kind == CONTROL_REPLY_RUN && !run->is_task && run->due_ms == root->time_ms)
+        root->round = (struct ledger_round){.schedule_version = run->schedule_version,
+                                            .time_ms = run->due_ms,
+                                            .number = (uint16_t)(run->round + 1),
+                                            .has_due_time = true};
+}
+
 // Runs `dump` on a set of nodes, as a retry of the run due at `root_ms` unless that is 0.
 static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
 {
@@ -86,6 +97,9 @@ static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
     for (size_t i = 0; i < NODE_COUNT; i++)
         if (nodes >> i & 1)
             targets[request.target_count++] = sim->nodes[i]->identity->id;
+    if (root_ms)
+        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/dump"},
+                         name_round, &request.root);
     qsort(targets, request.target_count, sizeof *targets, by_id);
     struct sim_record record = {0};
     record.id = support_sign_run_request(&sim->fleet->operator_, &request, &record.envelope);
@@ -216,8 +230,7 @@ static void retry_of_a_failure_that_is_only_on_disk_completes_its_run(void **sta
     scenario_end(sim);
 }
 
-// The second node has lost its history, so it starts a new run where the others complete the original one.
-static void retry_that_splits_into_two_runs_finishes_the_chain(void **state)
+static void retry_finishes_the_chain_on_a_node_without_history(void **state)
 {
     (void)state;
     static const char *const pattern[] = {"main/du*"};
@@ -249,14 +262,14 @@ static void retry_that_splits_into_two_runs_finishes_the_chain(void **state)
     }
 }
 
-static void repeated_retry_runs_the_chain_on_its_node(void **state)
+static void repeated_retry_starts_no_downstream_job_again(void **state)
 {
     (void)state;
     struct sim *sim = begin();
     define_dump(sim, NULL);
     retry_dump(sim);
     retry_dump(sim);
-    assert_finished(sim, 4, 4, 2);
+    assert_finished(sim, 3, 3, 1);
     scenario_end(sim);
 }
 
@@ -546,7 +559,7 @@ static void retry_finishes_a_chain_on_other_nodes(void **state)
         retry_dump(sim);
         assert_finished(sim, 3 - is_left_out, 3, 1);
         retry_dump(sim);
-        assert_finished(sim, 5 - 2 * is_left_out, 5, 2);
+        assert_finished(sim, 3 - is_left_out, 3, 1);
         scenario_end(sim);
     }
 }
@@ -601,12 +614,12 @@ int main(void)
         cmocka_unit_test(retried_task_completes_the_downstream_run),
         cmocka_unit_test(restart_after_a_late_retry_repeats_nothing),
         cmocka_unit_test(retry_of_a_failure_that_is_only_on_disk_completes_its_run),
-        cmocka_unit_test(repeated_retry_runs_the_chain_on_its_node),
+        cmocka_unit_test(repeated_retry_starts_no_downstream_job_again),
         cmocka_unit_test(retry_with_any_outcome_runs_the_chain_on_its_node),
         cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),
         cmocka_unit_test(chain_waits_for_every_requested_node),
         cmocka_unit_test(edit_records_the_requested_node_that_has_not_started),
-        cmocka_unit_test(retry_that_splits_into_two_runs_finishes_the_chain),
+        cmocka_unit_test(retry_finishes_the_chain_on_a_node_without_history),
         cmocka_unit_test(deletion_records_the_requested_node_that_has_not_started),
         cmocka_unit_test(rewired_chain_records_a_node_that_followed_the_whole_run),
         cmocka_unit_test(missed_task_outlasts_its_request_and_upstream_job),

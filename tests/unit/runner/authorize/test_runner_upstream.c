@@ -320,52 +320,37 @@ static struct ledger_result retry_of(const struct ledger_result *failed)
                                                   .target = failed->occurrence.target,
                                                   .cause = {{9}}};
     retry.root.time_ms = failed->occurrence.due_ms;
+    retry.root.round = (struct ledger_round){.schedule_version = failed->occurrence.schedule_version,
+                                             .time_ms = failed->occurrence.due_ms,
+                                             .number = 2,
+                                             .has_due_time = true};
     return retry;
 }
 
-// Sends both records as the proof for a start with the cause of `repeated`.
-static void prove_retry(struct support_runner *runner, struct frame_start *start,
-                        const struct ledger_result *retry, const struct ledger_result *repeated)
-{
-    start->cause_record = occurrence_id_of_run(&repeated->occurrence).hash;
-    assert_true(send_proof(runner, &runner->node, retry, &start->cause_record, 0));
-    assert_true(send_proof(runner, &runner->node, repeated, &start->cause_record, 1));
-}
-
-static void forged_repeated_task_is_denied(void **state)
+static void round_starts_only_the_run_that_it_names(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_spread(runner, UP, 1, DEFINITION_SPREAD_ALL);
     struct ledger_result failed = result_of("main/up", support_runner_due(), LEDGER_FAILED);
     failed.occurrence.target = node_id_of(&runner->node.key);
     const struct ledger_result retry = retry_of(&failed);
-    struct ledger_result forged[] = {failed, failed, failed, failed};
-    strcpy(forged[0].occurrence.job, "main/other");
-    forged[1].occurrence.due_ms--; // another root
-    forged[2].status = LEDGER_OK;
-    forged[2].exit_code = 0;
-    forged[3].occurrence.target = (struct node_id){{0}}; // not a task
-    for (size_t i = 0; i < COUNT_OF(forged); i++) {
-        prove_retry(runner, &start, &retry, &forged[i]);
+    struct ledger_result others[] = {retry, retry};
+    others[0].root.round.time_ms--;
+    others[1].root.round = (struct ledger_round){0};
+    start.cause_record = occurrence_id_of_run(&retry.occurrence).hash; // which would start the job once more
+    assert_true(send_proof(runner, &runner->node, &retry, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "a different run");
+    start.cause_record = occurrence_id_of_run(&failed.occurrence).hash;
+    for (size_t i = 0; i < COUNT_OF(others); i++) {
+        assert_true(send_proof(runner, &runner->node, &others[i], &start.cause_record, 0));
         support_attack_denied(runner, &start, 4, "a different run");
     }
-    forged[3].occurrence.target = (struct node_id){{1, 2, 3, 4, 5, 6, 7, 8}};
-    assert_false(send_proof(runner, &runner->node, &forged[3], &start.cause_record, 1));
     const struct envelope_signer stranger = support_signer(&runner->trust.fleet, 99);
-    assert_false(send_proof(runner, &stranger, &failed, &start.cause_record, 1));
-    support_attack_denied(runner, &start, 4, "a different run");
-    prove_retry(runner, &start, &retry, &failed);
+    assert_false(send_proof(runner, &stranger, &retry, &start.cause_record, 0));
+    others[0].occurrence.target = (struct node_id){{1, 2, 3, 4, 5, 6, 7, 8}};
+    assert_false(send_proof(runner, &runner->node, &others[0], &start.cause_record, 0));
+    assert_true(send_proof(runner, &runner->node, &retry, &start.cause_record, 0));
     support_attack_started(runner, &start);
-}
-
-static void single_job_does_not_take_the_cause_of_a_repeated_run(void **state)
-{
-    struct support_runner *runner = *state;
-    struct frame_start start = define(runner, UP, 1);
-    const struct ledger_result failed = result_of("main/up", support_runner_due(), LEDGER_FAILED),
-                               retry = retry_of(&failed);
-    prove_retry(runner, &start, &retry, &failed);
-    support_attack_denied(runner, &start, 4, "a different run");
 }
 
 static void repeated_summary_needs_a_signer_that_may_run_the_job(void **state)
@@ -519,8 +504,7 @@ int main(int argc, char **argv)
         TEST(same_result_starts_the_job_once),
         TEST(result_of_a_node_that_may_not_run_the_job_is_denied),
         TEST(former_label_gives_no_say_on_a_later_job),
-        TEST(forged_repeated_task_is_denied),
-        TEST(single_job_does_not_take_the_cause_of_a_repeated_run),
+        TEST(round_starts_only_the_run_that_it_names),
         TEST(repeated_summary_needs_a_signer_that_may_run_the_job),
         TEST(result_of_a_deleted_job_needs_its_definition),
         TEST(newest_outline_decides_who_may_run_the_job),

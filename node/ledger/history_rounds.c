@@ -1,0 +1,104 @@
+// history_rounds.c - counts the rounds that `katydid retry` has started for the run that they repeat.
+#include "node/ledger/history_rows.h"
+
+#include "proto/base/base.h"
+#include "proto/reason/reason.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { NEVER_STARTED, UNSUCCESSFUL, IN_PROGRESS, SUCCEEDED };
+
+// Ranks the rounds of one task. As among attempts, the outcome only rises: a round that never started hides
+// no failure.
+static int rank_of(const struct history_item *row)
+{
+    const enum ledger_status status = history_status(row);
+    if (status == LEDGER_OK)
+        return SUCCEEDED;
+    if (status == LEDGER_OPEN && row->root.round.number)
+        return IN_PROGRESS;
+    return ledger_status_is(status, LEDGER_IS_FAILURE) ? UNSUCCESSFUL : NEVER_STARTED;
+}
+
+static bool decides_over(const struct history_item *a, const struct history_item *b)
+{
+    int order = ORDER_OF(rank_of(a), rank_of(b));
+    if (!order)
+        order = ORDER_OF(a->root.round.number, b->root.round.number);
+    return (order ? order : memcmp(&a->retry, &b->retry, sizeof a->retry)) > 0;
+}
+
+// Keeps the outcome of a later round that does not decide, so that a retry never ends unseen.
+static void note_later(struct history_item *winner, const struct history_item *loser)
+{
+    const struct history_run *run = history_deciding_run(loser);
+    const uint16_t number = MAX_OF(loser->root.round.number, loser->later_round);
+    const char *cause = run && run->reason ? run->reason : loser->reason;
+    if (number <= MAX_OF(winner->root.round.number, winner->later_round) || rank_of(winner) == SUCCEEDED)
+        return;
+    free(winner->later_reason);
+    winner->later_round = number;
+    winner->later_reason = base_copy_text(
+        loser->later_reason ? loser->later_reason
+                            : reason_make(REASON_ROUND_NOT_RUN, number,
+                                          ledger_status_text(history_status(loser)), cause ? cause : "")
+                                  .packed);
+}
+
+// Moves the attempts of `loser` to `winner`, and marks its row for removal.
+static void absorb(struct history_item *winner, struct history_item *loser)
+{
+    note_later(winner, loser);
+    for (size_t i = 0; i < loser->run_count + loser->other_count; i++)
+        *APPEND(winner->others, winner->other_count, winner->other_capacity) =
+            i < loser->run_count ? loser->runs[i] : loser->others[i - loser->run_count];
+    loser->run_count = loser->other_count = loser->count = 0;
+}
+
+static bool is_kept(const void *last_round, const struct history_item *row)
+{
+    return row->count && row->root.round.number <= *(const uint16_t *)last_round;
+}
+
+void history_merge_rounds(struct history *history, uint16_t last_round)
+{
+    bool has_rounds = false;
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_item *row = &history->items[i];
+        if (!row->root.round.number || !hash_is_zero(&row->retry))
+            continue;
+        const struct ledger_occurrence own = attempts_occurrence(row->job, row->incarnation, &row->key),
+                                       run = ledger_round_run(&row->root.round, &own);
+        row->retry = row->key.cause;
+        row->key = attempts_key_of(&run, run.due_ms);
+        row->last_due_ms = run.due_ms;
+        has_rounds = true;
+    }
+    if (!has_rounds)
+        return;
+    history_keep(history, is_kept, &last_round);
+    history_sort_by_run(history);
+    for (struct history_item *row = history->items, *best = NULL; row < history->items + history->count;
+         row++) {
+        if (row->count > 1) // history_split() cuts the round out of a range
+            continue;
+        if (!best || !history_is_same_run(best, row) || !node_id_equal(&best->key.target, &row->key.target)) {
+            best = row;
+        } else if (decides_over(row, best)) {
+            absorb(row, best);
+            best = row;
+        } else {
+            absorb(best, row);
+        }
+    }
+    history_keep(history, is_kept, &last_round);
+}
+
+uint16_t history_round(const struct history_item *row)
+{
+    uint16_t number = 1;
+    for (size_t i = 0; i <= row->task_count; i++)
+        number = MAX_OF(number, MAX_OF(row[i].root.round.number, row[i].later_round));
+    return number;
+}
