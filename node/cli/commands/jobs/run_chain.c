@@ -161,7 +161,8 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
 {
     const struct definition *definition = job->definition;
     const struct definition_trigger *trigger = &definition->triggers[index];
-    const struct upstream_runs_query query = {definition, index, &ended->result.root, clock_wall_ms(), NULL};
+    const struct upstream_runs_query query = {definition, index, &ended->result.root,
+                                              .until_ms = clock_wall_ms()};
     struct print_text *note = &chain->notes[job - chain->graph.jobs];
     struct step step = {.job = job,
                         .occurrence = {.incarnation = definition->incarnation,
