@@ -24,6 +24,7 @@
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/replication/replication.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/jobs/run/ledger_flush.h"
@@ -171,7 +172,7 @@ static void load_row(struct core *core, const struct event_row *row)
     else if (strncmp(row->is.meta.key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
         voter_load(&core->voter, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, SUMMARIES_META_PREFIX, strlen(SUMMARIES_META_PREFIX)) == 0)
-        summaries_load(&core->sources, row->is.meta.key, row->is.meta.value);
+        summaries_load(&core->jobs, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, LOST_META_PREFIX, strlen(LOST_META_PREFIX)) == 0)
         lost_load(&core->jobs, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, STORED_JOINS_OLD_META) == 0)

@@ -178,7 +178,7 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     uint64_t generation;
     struct hash definition;
     // The result of a whole run of a per-node job, written by a replica for downstream jobs alone. Its target
-    // is zero, and it belongs to no attempt (node/core/requests/reconcile/run_summaries.c).
+    // is zero, and it belongs to no attempt (node/core/requests/runs/record_closer.c).
     bool is_summary;
     // A summary with nodes is one page of a run record instead (node/core/jobs/job/run_record.h).
     bool is_paced; // each node throttles or debounces the cause, so an absent one may owe nothing

@@ -56,8 +56,7 @@ if(mimalloc_library AND NOT KATYDID_SANITIZE)
 endif()
 
 # Random scenarios. Only the nightly part and tools/sim try new seeds.
-# Add no test of a single seed (CONTRIBUTING.md). The four that remain go with run_summaries.c and missed_upstream.c,
-# which a stored run record is to replace.
+# Add no test of a single seed (CONTRIBUTING.md). The four that remain exercise record_closer.c and missed_upstream.c.
 add_library(random_runs OBJECT random/random_runs.c)
 target_link_libraries(random_runs PUBLIC sim_fast_crypto)
 add_executable(sim_seeds random/seeds.c)

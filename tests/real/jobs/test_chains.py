@@ -150,7 +150,7 @@ class OneNode(fleet_case.FleetCase):
         self.node.run("run", "build", "--chain", status=fleet.FAILED)  # a later chain must not be mixed in
         self.node.run("retry", failed, "--wait", status=fleet.FAILED)
         self.mend()
-        second = self.node.ask("retry", "test", "--chain")  # repeats the retry
+        second = self.node.ask("retry", failed, "--chain")
         self.assertEqual(outcomes(second), {"ship": "ok"})
         self.assertEqual(self.node.run("logs", second["run"]).stdout, self.node.run("logs", failed).stdout)
         given = self.node.run("logs", failed).stdout.split()[0]

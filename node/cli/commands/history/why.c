@@ -182,7 +182,7 @@ static void find_join(struct client *client, int64_t at_ms, struct inquiry *inqu
     for (size_t i = 0; i < definition->trigger_count && (!inquiry->join.count || inquiry->join.is_complete);
          i++)
         if (definition->triggers[i].kind == DEFINITION_AFTER && definition->triggers[i].all)
-            upstream_runs_find(client, &(struct upstream_runs_query){definition, i, NULL, at_ms, NULL},
+            upstream_runs_find(client, &(struct upstream_runs_query){definition, i, .until_ms = at_ms},
                                &inquiry->join);
 }
 

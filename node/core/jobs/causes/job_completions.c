@@ -8,6 +8,7 @@
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
@@ -473,7 +474,7 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
     const bool has_begun = !is_untriggered(row) || inquiry_find(sources->self, INQUIRY_SUMMARY, &run);
     if (has_begun && row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
-        summaries_note(sources, row);
+        summaries_note(sources->self, row);
     return job->spec.is_per_node && node_id_equal(&task->target, &sources->self->id);
 }
 

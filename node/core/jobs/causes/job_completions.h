@@ -10,7 +10,7 @@
 //                 +--> offered to the owners and replicas of downstream jobs (completion_delivery.h)
 //
 // Each run is one completion, even if its result is part of a coalesced range. A run with several tasks
-// counts when its own result or its summary arrives (pending_summaries.h). A job may instead follow it node
+// counts when its own result or its summary arrives (job/run_record.h). A job may instead follow it node
 // by node.
 //
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at

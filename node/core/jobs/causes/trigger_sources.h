@@ -16,7 +16,6 @@
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/open_joins.h"
-#include "node/core/jobs/causes/pending_summaries.h"
 #include "node/core/jobs/causes/stored_joins.h"
 #include "node/core/jobs/causes/webhooks.h"
 #include "node/core/jobs/deliveries/inbox.h"

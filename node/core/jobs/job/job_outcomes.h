@@ -81,7 +81,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 // Adds the final outcome of the run that was due at `due_ms`. `reason` is packed (proto/reason/reason.h).
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason);
 // Notes that a run was given up at wall time `at_ms` without a summary
-// (causes/pending_summaries.h).
+// (job/run_record.h).
 void outcomes_add_unsummarized(struct job *job, enum reason_code why, int64_t at_ms);
 // Frees all outcomes and reports. Called when a job is freed, or created again under the same name.
 void outcomes_reset(struct job *job);

@@ -8,11 +8,14 @@
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
     FIX_MS = 1000, // time for the tasks of online nodes to show
     DRAFT_COUNT_MAX = BOUND(4096, 16),
+    GATHER_MS = 200,              // tasks tend to end together, and one query then sees them all
+    REPORT_MS = 24 * 3600 * 1000, // how long a run that was given up is reported
 };
 
 void run_record_on_expiry(struct self *self, const struct job *job, const struct ledger_occurrence *run,
@@ -97,4 +100,85 @@ void run_record_on_row(struct jobs *jobs, const struct event_row *row)
         inquiry = open_draft(self, &run, row);
     if (inquiry)
         run_record_add_row(inquiry, row);
+}
+
+// --- runs that await their summary ---
+
+struct summaries_item *summaries_open(struct self *self, struct ledger_occurrence run)
+{
+    run.target = (struct node_id){{0}};
+    return inquiry_open(self, INQUIRY_SUMMARY, &run, GATHER_MS, sizeof(struct summaries_item))->detail;
+}
+
+bool summaries_has_room(const struct self *self, const char *job)
+{
+    const struct inquiry *inquiry = NULL;
+    for (size_t count = 0; count < SUMMARIES_JOB_COUNT; count++)
+        if (self->inquiries.queues[INQUIRY_SUMMARY].count < SUMMARIES_COUNT_MAX ||
+            !(inquiry = inquiry_next(self, INQUIRY_SUMMARY, job, inquiry)))
+            return true;
+    return false;
+}
+
+void summaries_note(struct self *self, const struct event_row *row)
+{
+    const struct ledger_occurrence *task = row_occurrence(row);
+    struct ledger_occurrence run = *task;
+    run.target = (struct node_id){{0}};
+    if (summaries_has_room(self, task->job) || inquiry_find(self, INQUIRY_SUMMARY, &run)) {
+        struct summaries_item *item = summaries_open(self, run);
+        item->has_failure |= row_status(row) != LEDGER_OK;
+        item->round = *row_round(row);
+        return;
+    }
+    const struct ledger_occurrence subject = inquiry_about(task->job);
+    struct summaries_search *search =
+        inquiry_open(self, INQUIRY_SUMMARY_SEARCH, &subject, GATHER_MS, sizeof *search)->detail;
+    const int64_t since_ms = row_round(row)->number ? row_round(row)->time_ms
+                             : task->due_ms         ? task->due_ms
+                                                    : self->wall_ms - SUMMARIES_EXPIRY_MS;
+    search->next_since_ms = search->next_since_ms ? MIN_OF(search->next_since_ms, since_ms) : since_ms;
+}
+
+void summaries_report(struct self *self, struct job *job, enum reason_code why)
+{
+    const struct reason reason = reason_make(why);
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    char key[sizeof SUMMARIES_META_PREFIX + NAME_JOB_SIZE];
+    snprintf(key, sizeof key, SUMMARIES_META_PREFIX "%s", job->name);
+    buffer_add_u64(&value, (uint64_t)self->wall_ms);
+    buffer_add(&value, reason.packed, strlen(reason.packed) + 1);
+    outcomes_add_unsummarized(job, why, self->wall_ms);
+    outbox_write_meta(&self->outbox, key, buffer_view(&value));
+}
+
+void summaries_load(struct jobs *jobs, const char *key, struct bytes value)
+{
+    struct self *self = jobs->self;
+    struct job *job = jobs_find(jobs, key + strlen(SUMMARIES_META_PREFIX));
+    struct reader reader = reader_of(value);
+    const int64_t at_ms = (int64_t)reader_u64(&reader);
+    const bool has_reason = !reader.failed && memchr(reader.rest.data, '\0', reader.rest.size);
+    if (job && has_reason && at_ms > self->wall_ms - REPORT_MS)
+        outcomes_add_unsummarized(job, reason_code((const char *)reader.rest.data), at_ms);
+    else
+        outbox_write_meta(&self->outbox, key, (struct bytes){0});
+}
+
+int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret)
+{
+    const int64_t at_ms = outcomes_of(job)->unsummarized_ms;
+    if (at_ms > self->wall_ms - REPORT_MS && at_ms > stamp_wall_ms(job->row->active->stamp)) {
+        *ret = reason_make(outcomes_of(job)->unsummarized_why);
+        return at_ms;
+    }
+    for (const struct inquiry *inquiry = NULL;
+         job->spec.is_per_node && (inquiry = inquiry_next(self, INQUIRY_SUMMARY, job->name, inquiry));) {
+        const struct summaries_item *item = inquiry->detail;
+        if (item->is_late && inquiry->subject.incarnation == job->incarnation && !item->is_done) {
+            *ret = reason_make(REASON_SUMMARY_AWAITS_NODE);
+            return item->ended_ms;
+        }
+    }
+    return 0;
 }

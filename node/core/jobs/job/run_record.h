@@ -8,10 +8,15 @@
 //
 // It is a summary result whose target numbers its page. So it is stored, replicated, found and pruned with
 // the run's tasks, also by older nodes, which otherwise ignore it. It authorizes and triggers nothing.
+//
+// A runner can neither read the results of thousands of nodes nor prove that none is missing. So if a job
+// depends on the run, a replica closes the record with one signed summary, which triggers that job.
+// requests/runs/run_tally.c decides that the run has ended, and record_closer.c beside it writes the summary.
 #ifndef NODE_CORE_JOBS_JOB_RUN_RECORD_H
 #define NODE_CORE_JOBS_JOB_RUN_RECORD_H
 
 #include "node/ledger/history_rows.h"
+#include "proto/reason/reason.h"
 
 struct event_row;
 struct job;
@@ -33,5 +38,51 @@ void run_record_on_expiry(struct self *self, const struct job *job, const struct
 // Notes a verified ledger row, which may begin such a run or show that a node takes part.
 void run_record_on_row(struct jobs *jobs, const struct event_row *row);
 void run_record_add_row(struct inquiry *inquiry, const struct event_row *row); // the latter alone
+
+// --- runs that await their summary ---
+
+#define SUMMARIES_META_PREFIX "unsummarized/" // followed by the name of a job that had a run given up
+
+enum {
+    SUMMARIES_COUNT_MAX = BOUND(4096, 2), // further runs wait on disk,
+    SUMMARIES_JOB_COUNT = BOUND(64, 2),   // if their job has this many
+
+    SUMMARIES_STAND_IN_MS = 30 * 1000, // after this, another replica writes a missing summary
+    // How long a successful run may lack its summary before that is reported, and before the run is dropped
+    SUMMARIES_LATE_MS = 60 * 1000,
+    SUMMARIES_EXPIRY_MS = 24 * 3600 * 1000,
+};
+
+struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no target
+    int64_t began_ms;   // wall time of the run, from which its job's history is kept; 0 until it is checked
+    int64_t absent_ms;  // wall time since which checks have found an online node without a record, or 0
+    struct node_id absent; // one such node
+    int64_t ended_ms;      // wall time since which checks have found an outcome without a summary, or 0
+    bool is_late;          // no online node has the summary of that success, SUMMARIES_LATE_MS later
+    bool is_watched;       // a check has found the run above the low-water mark, so its tasks are kept
+    bool is_waiting;       // a check has found that the run lacks its summary
+    bool is_done;          // the summary of a success has arrived
+    bool has_failure;      // a task has ended with an outcome other than ok
+    bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
+    struct ledger_round round; // if the subject is a retry
+};
+
+struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times
+    int64_t since_ms, until_ms; // what remains of the search in progress; 0 if there is none
+    int64_t next_since_ms;      // how far back the next one must go, or 0
+};
+
+// Returns the run's item, which is checked soon. `run` may be one of its tasks.
+struct summaries_item *summaries_open(struct self *self, struct ledger_occurrence run);
+bool summaries_has_room(const struct self *self, const char *job);
+// Notes that a task has ended. Without room, the job's history is searched for it later.
+void summaries_note(struct self *self, const struct event_row *row);
+// Makes the job unhealthy for a day, also across a restart, because a run will get no summary.
+void summaries_report(struct self *self, struct job *job, enum reason_code why);
+// Restores that report at startup, from an entry with SUMMARIES_META_PREFIX. Deletes an expired entry.
+void summaries_load(struct jobs *jobs, const char *key, struct bytes value);
+// Finds a run of the job whose summary is late, or was given up within the last day and since the last edit.
+// Returns the wall time since which that is so, or 0 if there is none.
+int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret);
 
 #endif

@@ -60,7 +60,7 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     attempts_claim(&job->attempts, claim);
 }
 
-// Opens an inquiry (reconcile/late_tasks.c) if the tasks of a failed fan-out run may all have succeeded. That
+// Opens an inquiry (runs/record_closer.c) if the tasks of a failed fan-out run may all have succeeded. That
 // can follow from a task's late success, or from a failure of the run that was written without that success.
 static void note_late_task(struct jobs *jobs, const struct job *job, const struct ledger_result *result)
 {

@@ -12,7 +12,7 @@
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
 //     record_reader.c       it expired while this node was offline (in runs)
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
-//   run_summaries.c       a run on every node has ended, or only offline nodes remain
+//   record_closer.c       a run on every node has ended, or only offline nodes remain
 //
 // missed_upstream.c writes no record, but sends a returning node the upstream results that can still run.
 // Where no record can be written, expired_work.c and undelivered_causes.c report the loss in `status`.

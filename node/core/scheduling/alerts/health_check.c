@@ -14,6 +14,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/live_runs.h"
 #include "node/core/jobs/job/open_occurrences.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/services.h"
 #include "node/core/scheduling/alerts/overdue.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
@@ -137,7 +138,7 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         since_ms = obstacle_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = condition_find_problem(schedule, job, ret);
-    return since_ms ? since_ms : summaries_find_problem(schedule->sources, job, ret);
+    return since_ms ? since_ms : summaries_find_problem(schedule->self, job, ret);
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of

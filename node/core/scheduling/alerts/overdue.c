@@ -12,6 +12,7 @@
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/fixed_delay.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/services.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/scheduler/schedule.h"

@@ -5,7 +5,7 @@
 // claims its tasks, all at once or in batches (ledger/rollout_batches.h), each for the node where it belongs
 // (remote_dispatch.h). Tasks are retried and recovered like any attempt. When none is left, the owner writes
 // the result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use
-// that result. If a lost task succeeds later, reconcile/late_tasks.c corrects that result to ok.
+// that result. If a lost task succeeds later, runs/record_closer.c corrects that result to ok.
 //
 // All tasks follow one version of the job (job/run_version.h). The tasks of a batch are claimed one by one
 // (task_backlog.h).

@@ -1,5 +1,5 @@
 // scenario_node_runs.c - runs of a job on every node: their outcome, their downstream jobs, and later labels.
-#include "node/core/jobs/causes/pending_summaries.h"
+#include "node/core/jobs/job/run_record.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_inject.h"
 #include "tests/sim/world/sim_inspect.h"

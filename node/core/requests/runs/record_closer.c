@@ -1,5 +1,5 @@
-// run_summaries.c - writes the summary of a run of a per-node job: one signed result that stands for all its
-// tasks, and by which the run triggers downstream jobs (causes/pending_summaries.h).
+// record_closer.c - writes the one signed result that stands for all tasks of a run, and triggers its
+// downstream jobs. For a run on every node, that is the summary (job/run_record.h).
 //
 // The first selected replica writes it once every task has ended, or once only offline nodes remain and their
 // catch-up window has closed. The outcome is the one that `katydid runs` shows. A late result may raise it,
@@ -9,10 +9,13 @@
 
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/content/task_index.h"
+#include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/requests/ingest/ingest.h"
@@ -24,6 +27,7 @@
 #include "node/ledger/record_signer.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/time_units.h"
 
 #include <string.h>
 
@@ -31,10 +35,12 @@
 enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };
 
 // Returns the run's job if this node is one of its replicas, otherwise NULL.
-static struct job *find_job(const struct ingest *ingest, const struct ledger_occurrence *run)
+static struct job *find_job(const struct ingest *ingest, const struct inquiry *inquiry)
 {
-    struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
-    return job && job->row && job->spec.is_per_node && owner_is_replica(ingest->jobs, job) ? job : NULL;
+    struct job *job = jobs_find_incarnation(ingest->jobs, inquiry->subject.job, inquiry->subject.incarnation);
+    const bool has_tasks =
+        job && (inquiry->kind == INQUIRY_SUMMARY ? job->spec.is_per_node : job->spec.fanout_kind);
+    return has_tasks && job->row && owner_is_replica(ingest->jobs, job) ? job : NULL;
 }
 
 static struct ledger_occurrence run_of(const struct inquiry *inquiry)
@@ -64,53 +70,78 @@ static bool is_selected(const struct ingest *ingest, const struct job *job, cons
     return node && signer_counts(signer_judge(&now, node, jobs_definition(ingest->jobs, job), INT64_MAX));
 }
 
-static bool has_files(const struct history_item *run)
+// Writes the tally of `run` as `result`, whose root, attempt and start the caller has set.
+static void write_tally(struct ingest *ingest, const struct inquiry *inquiry, const struct history_item *run,
+                        const char *unit, struct ledger_result result)
 {
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
-        const struct history_run *attempt = history_deciding_run(task);
-        if (attempt && attempt->files.size_bytes)
-            return true;
-    }
-    return false;
-}
-
-static void write_summary(struct ingest *ingest, const struct job *job, const struct inquiry *inquiry,
-                          const struct history_item *run)
-{
+    const struct self *self = ingest->self;
+    struct job *job = jobs_find(ingest->jobs, run->job);
     const struct occurrence_id id = occurrence_id_of(&inquiry->subject);
     const struct run_outcome outcome = tally_outcome(ingest, run);
-    struct reason reason = run_outcome_explain(&outcome, "nodes");
-    struct ledger_result result = {.occurrence = inquiry->subject,
-                                   .root = inquiry->subject.due_ms
-                                               ? (struct ledger_root){0}
-                                               : ledger_root_of(&run->root, run->key.due_ms),
-                                   .run = run_id_of(&id, &ingest->self->id, ingest->self->generation, 1),
-                                   .attempt = 1,
-                                   .status = outcome.status,
-                                   .reason = reason.packed,
-                                   .exit_code = -1,
-                                   .count = 1,
-                                   .generation = ingest->self->generation,
-                                   .definition = job->spec.definition_id,
-                                   .is_summary = true};
-    result.root.round = ((const struct summaries_item *)inquiry->detail)->round;
-    if (result.root.round.number) // the votes of a downstream run tell the rounds apart by it
-        result.root.lineage = 0;
+    struct reason reason = run_outcome_explain(&outcome, unit);
+    bool has_files = false;
     // The run ends with its last task, or else when the wait for the missing ones is over.
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         const struct history_run *attempt = history_deciding_run(task);
-        int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
-        result.ended_ms =
-            MAX_OF(result.ended_ms, task->is_derived || !ended_ms ? ingest->self->wall_ms : ended_ms);
+        const int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
+        result.ended_ms = MAX_OF(result.ended_ms, task->is_derived || !ended_ms ? self->wall_ms : ended_ms);
+        has_files |= attempt && attempt->files.size_bytes;
         if (attempt && collection_failure_find(attempt->reason) && !collection_failure_find(reason.packed))
             reason_append(&reason, REASON_CONST(COLLECT_IN_TASK));
     }
-    if (is_selected(ingest, job, &ingest->self->id)) // no other node may name files
+    if (!result.is_summary || is_selected(ingest, job, &self->id)) // no other node may name files
         result.files = task_index_store_run(&ingest->ledger->contents, job, run);
-    else if (has_files(run))
+    else if (has_files)
         reason_append(&reason,
                       reason_make(REASON_COLLECT_FAILED, "no node of the job is online to list them").packed);
+    result.occurrence = inquiry->subject;
+    result.run = run_id_of(&id, &self->id, self->generation, result.attempt);
+    result.status = outcome.status;
+    result.reason = reason.packed;
+    result.exit_code = -1;
+    result.count = 1;
+    result.generation = self->generation;
+    result.definition = job->spec.definition_id;
     ledger_writer_write_result(ingest->ledger, &result);
+    if (result.is_summary)
+        return;
+    ledger_writer_apply_result(ingest->jobs, job, &result, &self->id);
+    subscriptions_result(&ingest->answers->watch, job, &result);
+}
+
+static void write_summary(struct ingest *ingest, const struct inquiry *inquiry,
+                          const struct history_item *run)
+{
+    struct ledger_result summary = {.attempt = 1, .is_summary = true};
+    if (!inquiry->subject.due_ms)
+        summary.root = ledger_root_of(&run->root, run->key.due_ms);
+    summary.root.round = ((const struct summaries_item *)inquiry->detail)->round;
+    if (summary.root.round.number) // the votes of a downstream run tell the rounds apart by it
+        summary.root.lineage = 0;
+    write_tally(ingest, inquiry, run, "nodes", summary);
+}
+
+// Reports that the run will get no summary from this node, if a downstream job may wait for one. A run that
+// has not been checked yet is often part of a burst of old records, so it is judged by those.
+static void give_up(struct ingest *ingest, const struct inquiry *inquiry, enum reason_code why)
+{
+    const struct summaries_item *item = inquiry->detail;
+    const struct ledger_occurrence *run = &inquiry->subject;
+    const struct completions *known = &ingest->sources->completions;
+    const struct attempts_key key = attempts_key_of(run, run->due_ms);
+    struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
+    if (!job || !job->row)
+        return;
+    if (!item->is_waiting &&
+        !(owner_is_replica(ingest->jobs, job) &&
+          completions_is_awaited(ingest->sources, job->name, item->has_failure ? LEDGER_FAILED : LEDGER_OK)))
+        return;
+    for (size_t i = 0; i < known->count; i++)
+        if (attempts_series_overlap(&known->items[i]->occurrence, known->items[i]->occurrence.due_ms, run,
+                                    run->due_ms))
+            return;
+    event_log_announce(ingest->self, EFFECT_WARNING, job, &key, reason_make(why).packed);
+    summaries_report(ingest->self, job, why);
 }
 
 // Returns true if this node is the first replica that the job selects. If there is none, the first replica
@@ -156,37 +187,6 @@ static const struct history_item *find_run(const struct ingest *ingest, struct a
     return group(ingest, answer, run);
 }
 
-// Notes whether the run waits for an online node that has no record of it (alerts/overdue.c reports that).
-static void note_absent_tasks(const struct ingest *ingest, const struct history_item *run,
-                              struct summaries_item *item)
-{
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
-        if (!task->is_derived || fleet_is_offline(ingest->fleet, &task->key.target) ||
-            tally_task(ingest, task).status != LEDGER_OPEN)
-            continue;
-        item->absent = task->key.target;
-        item->absent_ms = item->absent_ms ? item->absent_ms : ingest->self->wall_ms;
-        return;
-    }
-    item->absent_ms = 0;
-}
-
-// Returns true if this replica is to write a summary that is overdue in the whole fleet. The writer may never
-// learn of the run, if it was offline for longer than the job's history.
-static bool stands_in(struct ingest *ingest, const struct answer *answer, const struct job *job,
-                      struct inquiry *inquiry)
-{
-    struct summaries_item *item = inquiry->detail;
-    if (!item->ended_ms || !is_selected(ingest, job, &ingest->self->id))
-        return false;
-    const int64_t left_ms = item->ended_ms + SUMMARIES_STAND_IN_MS - ingest->self->wall_ms;
-    if (left_ms <= 0 && !answer->local)
-        return true;
-    item->asks_fleet = left_ms <= 0;
-    inquiry_wake(ingest->self, inquiry, (uint64_t)MAX_OF(left_ms, 0));
-    return false;
-}
-
 // Watches a successful run whose summary is up to another node. Only the job's own nodes can sign it, and
 // they may all be offline. Returns true if the run is given up.
 static bool await_writer(struct ingest *ingest, const struct answer *answer, struct inquiry *inquiry)
@@ -197,40 +197,37 @@ static bool await_writer(struct ingest *ingest, const struct answer *answer, str
     item->is_late = waited_ms >= SUMMARIES_LATE_MS && !answer->local;
     if (!item->is_late || waited_ms < SUMMARIES_EXPIRY_MS)
         return false;
-    summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_EXPIRED);
+    give_up(ingest, inquiry, REASON_SUMMARY_EXPIRED);
     return true;
 }
 
-static bool lacks_tasks(const struct history_item *run)
-{
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
-        if (task->is_derived)
-            return true;
-    return false;
-}
+struct gaps {                      // what the tasks without a success say about a run
+    bool lacks_task;               // a node has no record of the run
+    bool has_failure;              // a record ends a task without a success
+    bool has_unreached;            // a node has been out of contact since before the run
+    const struct node_id *awaited; // an online node that has no record yet, or NULL
+    int64_t ended_ms;              // the latest end of any task
+};
 
-// Returns true if a task has a record that ends it without a success.
-static bool has_failed_task(const struct ingest *ingest, const struct history_item *run)
-{
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
-        const enum ledger_status status = tally_task(ingest, task).status;
-        if (!task->is_derived && status != LEDGER_OK && status != LEDGER_OPEN)
-            return true;
-    }
-    return false;
-}
-
-// Returns true if every task without a success is on a node that has been in contact since the run began, so
-// that it may have run there.
-static bool may_have_succeeded(const struct ingest *ingest, const struct history_item *run)
+static struct gaps find_gaps(const struct ingest *ingest, const struct history_item *run)
 {
     const int64_t began_ms = (int64_t)ingest->self->now_ms - (ingest->self->wall_ms - history_time_ms(run));
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
-        if (tally_task(ingest, task).status != LEDGER_OK &&
-            fleet_is_offline(ingest->fleet, &task->key.target) &&
-            contact_history_get(ingest->fleet, &task->key.target).until_ms < began_ms)
-            return false;
-    return !has_failed_task(ingest, run);
+    struct gaps gaps = {0};
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const struct node_id *node = &task->key.target;
+        const enum ledger_status status = tally_task(ingest, task).status;
+        if (history_deciding_run(task))
+            gaps.ended_ms = MAX_OF(gaps.ended_ms, history_deciding_run(task)->ended_ms);
+        if (status == LEDGER_OK)
+            continue;
+        gaps.lacks_task |= task->is_derived;
+        gaps.has_failure |= !task->is_derived && status != LEDGER_OPEN;
+        if (fleet_is_offline(ingest->fleet, node))
+            gaps.has_unreached |= contact_history_get(ingest->fleet, node).until_ms < began_ms;
+        else if (task->is_derived && status == LEDGER_OPEN && !gaps.awaited)
+            gaps.awaited = node;
+    }
+    return gaps;
 }
 
 // Returns the wall time up to which finished runs are pruned. `deleted_ms` is the highest low-water mark in
@@ -261,24 +258,38 @@ static bool leave_to_others(struct ingest *ingest, const struct answer *answer, 
                             const struct history_item *run, int64_t deleted_ms)
 {
     struct summaries_item *item = inquiry->detail;
-    const struct job *job = find_job(ingest, &inquiry->subject);
+    const struct job *job = find_job(ingest, inquiry);
     const struct self *self = ingest->self;
     const struct run_outcome outcome = tally_outcome(ingest, run);
-    int64_t ended_ms = 0;
-    item->began_ms = history_time_ms(run); // keeps what is left of it
+    const struct gaps gaps = find_gaps(ingest, run);
     item->asks_fleet = true;
     if (answer->local)
         return false;
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
-        if (history_deciding_run(task))
-            ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
-    if (!may_lack_summary(ingest, job, inquiry, deleted_ms, ended_ms) || has_failed_task(ingest, run) ||
+    if (!may_lack_summary(ingest, job, inquiry, deleted_ms, gaps.ended_ms) || gaps.has_failure ||
         written_status(answer, inquiry) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
         return true;
-    if (outcome.open_count || self->wall_ms < ended_ms + SUMMARIES_LATE_MS)
+    if (outcome.open_count || self->wall_ms < gaps.ended_ms + SUMMARIES_LATE_MS)
         return false;
-    summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
+    give_up(ingest, inquiry, REASON_SUMMARY_PRUNED);
     return true;
+}
+
+// Returns true if it is for this node to write the summary now, and the answer is enough for that. The writer
+// may never learn of the run, if it was offline for longer than the job's history, so others stand in.
+static bool may_write(struct ingest *ingest, const struct answer *answer, const struct job *job,
+                      struct inquiry *inquiry, enum ledger_status status)
+{
+    struct summaries_item *item = inquiry->detail;
+    const bool is_first = is_writer(ingest, job, status);
+    if (!is_first && (status == LEDGER_OPEN || !is_selected(ingest, job, &ingest->self->id)))
+        return false;
+    const int64_t left_ms = is_first ? 0 : item->ended_ms + SUMMARIES_STAND_IN_MS - ingest->self->wall_ms;
+    // This node may lack records, as a new replica does. Only a success is certain without asking the others.
+    item->asks_fleet = left_ms <= 0 && answer->local && !(is_first && status == LEDGER_OK);
+    if (status == LEDGER_OPEN || (left_ms <= 0 && !item->asks_fleet))
+        return status != LEDGER_OPEN;
+    inquiry_wake(ingest->self, inquiry, (uint64_t)MAX_OF(left_ms, 0));
+    return false;
 }
 
 // Returns true if the run needs no further check until another of its records arrives.
@@ -286,54 +297,43 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
                    struct inquiry *inquiry)
 {
     struct summaries_item *item = inquiry->detail;
-    const int64_t deleted_ms = answer->history_end.deleted_ms;
+    const int64_t deleted_ms = answer->history_end.deleted_ms, wall_ms = ingest->self->wall_ms;
     const struct history_item *run = find_run(ingest, answer, inquiry);
-    const uint64_t now_ms = ingest->self->now_ms;
     if (!run) {
         item->absent_ms = 0;
-        return !answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX;
+        return !answer->unreachable_count && ingest->self->now_ms - inquiry->woken_ms > RECHECK_MS_MAX;
     }
-    item->is_watched |= deleted_ms < history_time_ms(run);
-    if (!item->is_watched && lacks_tasks(run))
+    const struct gaps gaps = find_gaps(ingest, run);
+    item->began_ms = item->round.number ? item->round.time_ms : history_time_ms(run);
+    item->is_watched |= deleted_ms < item->began_ms;
+    if (!item->is_watched && gaps.lacks_task && !run->root.round.number)
         return leave_to_others(ingest, answer, inquiry, run, deleted_ms);
     const struct run_outcome outcome = tally_outcome(ingest, run);
-    const int64_t left_ms = tally_deadline_ms(ingest, run) - ingest->self->wall_ms;
-    item->began_ms = history_time_ms(run);
-    note_absent_tasks(ingest, run, item);
-    if (outcome.status == LEDGER_OK && !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
-        return true;
-    if (outcome.status != LEDGER_OPEN && outcome.status <= written_status(answer, inquiry))
+    const int64_t left_ms = tally_deadline_ms(ingest, run) - wall_ms;
+    const bool is_ok = outcome.status == LEDGER_OK,
+               is_ok_awaited = completions_is_awaited(ingest->sources, job->name, LEDGER_OK);
+    item->absent = gaps.awaited ? *gaps.awaited : item->absent; // for alerts/overdue.c
+    item->absent_ms = !gaps.awaited ? 0 : item->absent_ms ? item->absent_ms : wall_ms;
+    if ((is_ok && !is_ok_awaited) ||
+        (outcome.status != LEDGER_OPEN && outcome.status <= written_status(answer, inquiry)))
         return true;
     if (left_ms >= 0)
         inquiry_wake(ingest->self, inquiry, (uint64_t)left_ms + 1);
     if (left_ms >= 0 && (outcome.open_count || outcome.offline_count)) {
         item->ended_ms = 0;
         // A replica that was offline gets no copy of tasks that are older than the job's history.
-        item->asks_fleet = item->absent_ms && ingest->self->wall_ms - item->absent_ms >= RECHECK_MS_MIN &&
+        item->asks_fleet = item->absent_ms && wall_ms - item->absent_ms >= RECHECK_MS_MIN &&
                            is_writer(ingest, job, LEDGER_OK);
         return false;
     }
-    item->ended_ms = outcome.status == LEDGER_OPEN ? 0
-                     : item->ended_ms              ? item->ended_ms
-                                                   : ingest->self->wall_ms;
-    if (!is_writer(ingest, job, outcome.status) && !stands_in(ingest, answer, job, inquiry))
-        return outcome.status == LEDGER_OK && await_writer(ingest, answer, inquiry);
-    // This node may lack records, for example if it became a replica only recently. Only a success is certain
-    // without asking the others.
-    if (answer->local && outcome.status != LEDGER_OK) {
-        item->asks_fleet = true;
-        if (outcome.status != LEDGER_OPEN)
-            inquiry_wake(ingest->self, inquiry, 0);
-        return false;
-    }
-    if (outcome.status == LEDGER_OPEN)
-        return false;
+    item->ended_ms = outcome.status == LEDGER_OPEN ? 0 : item->ended_ms ? item->ended_ms : wall_ms;
+    if (!may_write(ingest, answer, job, inquiry, outcome.status))
+        return is_ok && await_writer(ingest, answer, inquiry);
     // Report a run older than the history: a missing task may have succeeded and been pruned
-    if (outcome.status != LEDGER_OK && may_have_succeeded(ingest, run) &&
-        item->began_ms <= history_start_ms(ingest, job, deleted_ms) &&
-        completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
-        summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
-    write_summary(ingest, job, inquiry, run);
+    if (!is_ok && is_ok_awaited && !gaps.has_failure && !gaps.has_unreached &&
+        item->began_ms <= history_start_ms(ingest, job, deleted_ms))
+        give_up(ingest, inquiry, REASON_SUMMARY_PRUNED);
+    write_summary(ingest, inquiry, run);
     return true;
 }
 
@@ -342,16 +342,16 @@ static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry
     const struct summaries_item *item = inquiry->detail;
     const struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
     if (!item->is_done && job && !job->spec.is_per_node)
-        summaries_give_up(ingest->sources, inquiry, REASON_SUMMARY_EDITED);
+        give_up(ingest, inquiry, REASON_SUMMARY_EDITED);
     query->reach = item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL;
     query->filter = inquiry_of_run(inquiry->subject.job, run_of(inquiry));
-    return !item->is_done && find_job(ingest, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
+    return !item->is_done && find_job(ingest, inquiry) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 
 static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inquiry, struct answer *answer)
 {
     struct summaries_item *item = inquiry->detail;
-    const struct job *job = find_job(ingest, &inquiry->subject);
+    const struct job *job = find_job(ingest, inquiry);
     item->is_waiting = true;
     item->asks_fleet = false;
     const bool is_settled = item->is_done || (job && settle(ingest, answer, job, inquiry));
@@ -394,3 +394,57 @@ static enum inquiry_next_step judge_page(struct ingest *ingest, struct inquiry *
 
 const struct inquiry_rule SUMMARY_SEARCH_RULE = {
     ask_page, judge_page, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN, .wait_max_ms = RECHECK_MS_MIN};
+
+// --- shards and rollouts whose tasks have all succeeded after their owner closed the run ---
+//
+// A task that was given up as lost may have run on, beyond a partition. Its success outranks the loss, and
+// the run must follow. The owner writes a further attempt of the run; the other replicas watch until they see
+// that.
+
+// Returns the attempt that has closed the run for tasks that failed or did not finish, if they have all
+// succeeded since. Otherwise returns NULL.
+static const struct history_run *find_outdated(const struct history_item *run)
+{
+    const struct history_run *last = run->run_count ? &run->runs[run->run_count - 1] : NULL;
+    const struct history_run *closed = last ? history_deciding_run(run) : NULL;
+    if (!closed || closed->attempt != last->attempt || closed->attempt == LIMIT_ATTEMPT_MAX ||
+        !ledger_status_is(closed->status, LEDGER_IS_PROBLEM) ||
+        (reason_code(closed->reason) != REASON_TASKS_FAILED &&
+         reason_code(closed->reason) != REASON_TASKS_UNFINISHED))
+        return NULL;
+    const int64_t total = reason_number(closed->reason, "total");
+    int64_t ok_count = 0;
+    for (size_t i = 1; i <= run->task_count; i++)
+        ok_count += history_status(&run[i]) == LEDGER_OK;
+    return ok_count == (int64_t)run->task_count && ok_count >= total && total > 0 ? closed : NULL;
+}
+
+static enum inquiry_next_step ask_late(struct ingest *ingest, struct inquiry *inquiry,
+                                       struct inquiry_query *query)
+{
+    query->reach = inquiry->step ? QUERY_FLEET : QUERY_LOCAL; // another owner may have raised the run already
+    return find_job(ingest, inquiry) ? INQUIRY_ASK : INQUIRY_SETTLED;
+}
+
+static enum inquiry_next_step judge_late(struct ingest *ingest, struct inquiry *inquiry,
+                                         struct answer *answer)
+{
+    const struct job *job = find_job(ingest, inquiry);
+    const struct history_item *run = job ? group(ingest, answer, inquiry->subject) : NULL;
+    const struct history_run *closed = run ? find_outdated(run) : NULL;
+    if (!closed)
+        return INQUIRY_SETTLED;
+    if (job->ownership.role != OWNER_STATE_OWNER)
+        return ingest->self->now_ms - inquiry->woken_ms < HOUR_MS ? INQUIRY_WAIT : INQUIRY_SETTLED;
+    if (answer->local)
+        return INQUIRY_ASK;
+    write_tally(ingest, inquiry, run, reason_string(closed->reason, "unit").text,
+                (struct ledger_result){.root = run->root,
+                                       .attempt = closed->attempt + 1,
+                                       .started_ms = closed->started_ms,
+                                       .ended_ms = closed->ended_ms});
+    return INQUIRY_SETTLED;
+}
+
+const struct inquiry_rule LATE_TASKS_RULE = {ask_late, judge_late, .parallel_count = 1,
+                                             .wait_min_ms = RECHECK_MS_MIN, .wait_max_ms = MINUTE_MS};
