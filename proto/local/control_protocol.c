@@ -281,6 +281,20 @@ bool control_run_is_retry(const struct control_run *run)
                               !hash_equal(&run->root.cause, &run->cause));
 }
 
+struct ledger_root control_run_next_round(const struct control_run *run)
+{
+    struct ledger_root root = run->root;
+    root.request = run->root_request;
+    root.scope = run->root_scope;
+    root.round = (struct ledger_round){.schedule_version = run->schedule_version,
+                                       .cause = run->cause,
+                                       .time_ms = run->due_ms,
+                                       .trigger = run->trigger,
+                                       .number = (uint16_t)MIN_OF(MAX_OF(run->round, 1) + 1, UINT16_MAX),
+                                       .has_due_time = run->has_due_time};
+    return root;
+}
+
 int64_t control_run_took_ms(const struct control_run *run)
 {
     if (run->started_ms <= 0 || run->ended_ms <= 0 || run->count > 1)

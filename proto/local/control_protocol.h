@@ -410,5 +410,7 @@ int64_t control_run_took_ms(const struct control_run *run);
 bool control_run_is_calendar(const struct control_run *run);
 // Returns true if `katydid retry` has started a further round, or a run of its own with the root of another.
 bool control_run_is_retry(const struct control_run *run);
+// Returns the root for a run request that adds a round to the run.
+struct ledger_root control_run_next_round(const struct control_run *run);
 
 #endif

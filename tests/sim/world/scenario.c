@@ -421,3 +421,19 @@ void scenario_relabel(struct sim_node *at, const struct sim_node *node, bool is_
     scenario_request(at, &(struct control_request){.kind = CONTROL_PUT, .records = &bytes, .record_count = 1},
                      ignore_reply, NULL);
 }
+
+static void name_round(const struct control_reply *reply, void *context)
+{
+    struct ledger_root *root = context;
+    const struct control_run *run = &reply->is.run;
+    if (reply->kind == CONTROL_REPLY_RUN && !run->is_task && run->root.time_ms == root->time_ms)
+        *root = control_run_next_round(run);
+}
+
+struct ledger_root scenario_retry_root(struct sim_node *node, const char *job, int64_t root_ms)
+{
+    struct ledger_root root = {.time_ms = root_ms};
+    scenario_request(node, &(struct control_request){.kind = CONTROL_RUNS, .job = job}, name_round, &root);
+    assert_true(root.round.number > 1);
+    return root;
+}

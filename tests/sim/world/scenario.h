@@ -88,4 +88,8 @@ bool scenario_all_owned(struct sim *sim, void *count);
 bool scenario_all_connected(struct sim *sim,
                             void *context); // predicate: all powered-on nodes see each other as alive
 
+// Returns the root with which `katydid retry` would request a further round of the job's run in the chain of
+// `root_ms`.
+struct ledger_root scenario_retry_root(struct sim_node *node, const char *job, int64_t root_ms);
+
 #endif

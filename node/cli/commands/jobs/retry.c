@@ -170,7 +170,6 @@ static int name_round(struct repeat *repeat, bool is_per_node)
 {
     const struct control_run *run = repeat->run;
     const bool was_per_node = run->is_per_node || run_target_of(&run->target) == RUN_ONE_NODE;
-    struct ledger_root *root = &repeat->request.root;
     char old[NAME_SIZE] = "";
     RETURN_IF_ERROR(find_old_node(repeat, old));
     if (old[0] && is_per_node)
@@ -183,14 +182,7 @@ static int name_round(struct repeat *repeat, bool is_per_node)
                             : "the job's --spread has changed");
         return COMMAND_DONE;
     }
-    root->request = run->root_request;
-    root->scope = run->root_scope;
-    root->round = (struct ledger_round){.schedule_version = run->schedule_version,
-                                        .cause = run->cause,
-                                        .time_ms = run->due_ms,
-                                        .trigger = run->trigger,
-                                        .number = (uint16_t)MIN_OF(MAX_OF(run->round, 1) + 1, UINT16_MAX),
-                                        .has_due_time = run->has_due_time};
+    repeat->request.root = control_run_next_round(run);
     return COMMAND_DONE;
 }
 

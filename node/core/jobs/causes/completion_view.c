@@ -12,11 +12,6 @@
 
 #include <stdlib.h>
 
-bool completions_is_per_node(const struct completions_item *item)
-{
-    return item->is_summary || run_target_of(&item->occurrence.target) != RUN_ANY_NODE;
-}
-
 bool completions_is_hook(const struct trigger_sources *sources, const char *name)
 {
     const struct job *job = jobs_find(sources->jobs, name);
@@ -76,8 +71,7 @@ static void init_span(struct completions_view *view, const struct trigger_source
     const int64_t earliest_ms = cause_earliest_ms(sources->jobs, job);
     *view = (struct completions_view){.results = base_alloc(span.end - span.first + 1, sizeof *view->results),
                                       .items = base_alloc(span.end - span.first + 1, sizeof *view->items),
-                                      .jobs = sources->jobs,
-                                      .is_per_node = job->spec.is_per_node};
+                                      .jobs = sources->jobs};
     for (size_t i = span.first; i < span.end; i++) {
         const struct completions_item *item = store->items[i];
         bool of_hook = completions_is_hook(sources, item->occurrence.job);

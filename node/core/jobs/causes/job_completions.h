@@ -97,7 +97,6 @@ struct completions_view {            // the completions relevant to one downstre
     const struct completions_item **items; // owned
     size_t count;
     const struct jobs *jobs; // borrowed
-    bool is_per_node;        // the downstream job runs on every node
 };
 
 struct completions_found { // a run that upstream results have triggered, and the results that triggered it
@@ -108,8 +107,6 @@ struct completions_found { // a run that upstream results have triggered, and th
 };
 
 void completions_deinit(struct completions *store);
-// Returns true if the item is a task or the summary of a per-node job.
-bool completions_is_per_node(const struct completions_item *item);
 
 // Returns the occurrence, outcome and attempt of a result or skip record as an item that owns nothing.
 struct completions_item completions_item_of(const struct event_row *row);

@@ -235,17 +235,18 @@ static void retry_after_edit(const struct definition_trigger *triggers)
     define_step(sim, (struct sim_job){.name = "dump", .waits = &AFTER_TICK});
     sim_run(sim, MINUTES(1));
     const int64_t wall_ms = sim_wall_ms(sim);
-    const struct run_request request = {.action = RUN_REQUEST_RUN,
-                                        .namespace_name = "main",
-                                        .name = "dump",
-                                        .incarnation = 1,
-                                        .targets = &sim->nodes[1]->identity->id,
-                                        .target_count = 1,
-                                        .not_before_ms = wall_ms,
-                                        .not_after_ms = wall_ms + (int64_t)MINUTES(5),
-                                        .stamp = stamp_of_wall_ms(wall_ms),
-                                        .authority_number = 1,
-                                        .root.time_ms = scenario_time("2026-09-22 10:01:00")};
+    const struct run_request request = {
+        .action = RUN_REQUEST_RUN,
+        .namespace_name = "main",
+        .name = "dump",
+        .incarnation = 1,
+        .targets = &sim->nodes[1]->identity->id,
+        .target_count = 1,
+        .not_before_ms = wall_ms,
+        .not_after_ms = wall_ms + (int64_t)MINUTES(5),
+        .stamp = stamp_of_wall_ms(wall_ms),
+        .authority_number = 1,
+        .root = scenario_retry_root(sim->nodes[0], "main/dump", scenario_time("2026-09-22 10:01:00"))};
     struct sim_record record = {0};
     const size_t warn_count = scenario_starts(sim, "warn");
     record.id = support_sign_run_request(&sim->fleet->operator_, &request, &record.envelope);

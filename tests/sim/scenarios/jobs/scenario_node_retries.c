@@ -68,17 +68,6 @@ static int by_id(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct node_id));
 }
 
-static void name_round(const struct control_reply *reply, void *context)
-{
-    struct ledger_root *root = context;
-    const struct control_run *run = &reply->is.run;
-    if (reply->kind == CONTROL_REPLY_RUN && !run->is_task && run->due_ms == root->time_ms)
-        root->round = (struct ledger_round){.schedule_version = run->schedule_version,
-                                            .time_ms = run->due_ms,
-                                            .number = (uint16_t)(run->round + 1),
-                                            .has_due_time = true};
-}
-
 // Runs `dump` on a set of nodes, as a retry of the run due at `root_ms` unless that is 0.
 static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
 {
@@ -98,8 +87,7 @@ static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
         if (nodes >> i & 1)
             targets[request.target_count++] = sim->nodes[i]->identity->id;
     if (root_ms)
-        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/dump"},
-                         name_round, &request.root);
+        request.root = scenario_retry_root(sim->nodes[0], "main/dump", root_ms);
     qsort(targets, request.target_count, sizeof *targets, by_id);
     struct sim_record record = {0};
     record.id = support_sign_run_request(&sim->fleet->operator_, &request, &record.envelope);
@@ -430,7 +418,7 @@ static void rewired_chain_records_a_node_that_followed_the_whole_run(void **stat
     scenario_until(sim, "2026-09-22 01:10:00");
     return_third(sim);
     assert_int_equal(pack_status(sim->nodes[2]), LEDGER_MISSED);
-    assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
+    assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OK);
     scenario_end(sim);
 }
 
@@ -490,8 +478,8 @@ static void missed_task_outlasts_its_request_and_upstream_job(void **state)
         return_third(sim);
         assert_int_equal(pack_status(sim->nodes[2]), LEDGER_MISSED);
         if (!is_late) // later on, `seal` also follows the daily runs
-            assert_int_equal(scenario_starts(sim, "seal"), 1);
-        assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
+            assert_int_equal(scenario_starts(sim, "seal"), 2);
+        assert_int_equal(pack_status(sim->nodes[0]), is_late ? LEDGER_OPEN : LEDGER_OK);
         scenario_end(sim);
     }
 }
@@ -535,7 +523,8 @@ static void single_job_ends_the_limit_to_requested_nodes(void **state)
     scenario_end(sim);
 }
 
-// `dump` does not run on the first node, which follows its summaries. `pack` does not run on `not_node`.
+// `dump` does not run on the first node, so all nodes of `pack` follow its whole run. `pack` does not run on
+// `not_node`.
 static struct sim *begin_on_other_nodes(const char *work, const char *not_node)
 {
     struct sim *sim = define_chain(NULL);
@@ -555,7 +544,7 @@ static void retry_finishes_a_chain_on_other_nodes(void **state)
     (void)state;
     for (size_t is_left_out = 0; is_left_out < 2; is_left_out++) {
         struct sim *sim = begin_on_other_nodes("failing-node=2", is_left_out ? "n2" : NULL);
-        assert_int_equal(scenario_starts(sim, "seal"), 1);
+        assert_int_equal(scenario_starts(sim, "pack"), 0);
         retry_dump(sim);
         assert_finished(sim, 3 - is_left_out, 3, 1);
         retry_dump(sim);
