@@ -290,7 +290,7 @@ void children_abandon(struct children_entry **entry)
 // Reads one report and passes it on. Returns false if there is none.
 static bool read_report(struct children_entry *entry)
 {
-    uint8_t message[2 * sizeof entry->report];
+    uint8_t message[2 * sizeof entry->report + SUPERVISOR_VALUES_SIZE];
     const ssize_t size = entry->socket ? recv(entry->socket, message, sizeof message, MSG_DONTWAIT) : 0;
     if (size == 0)
         close_socket(entry);
@@ -301,7 +301,9 @@ static bool read_report(struct children_entry *entry)
     entry->table->starting_count -= children_is_starting(entry);
     entry->report = (struct supervisor_report){0};
     supervisor_wire_report(&wire, &entry->report);
+    entry->masked_values = reader_u8(&wire.reader) ? &wire.reader.rest : NULL;
     notify(entry);
+    entry->masked_values = NULL;
     return true;
 }
 

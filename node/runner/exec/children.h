@@ -62,6 +62,8 @@ struct children_entry { // owners only read it
     struct run_id run; // the command's KATYDID_RUN, if the owner gave it
     enum children_state state;
     struct supervisor_report report;
+    // $KATYDID_OUTPUT, while the owner is called for a report that the supervisor has masked; otherwise NULL
+    const struct bytes *masked_values;
     enum supervisor_command command;  // the latest that children_send accepted, or 0
     pid_t pid;                        // the supervisor or the plain process, or 0
     int socket;                       // owned; 0 for none

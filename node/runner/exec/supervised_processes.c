@@ -255,12 +255,6 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
     reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
-// Masks the run's secrets in `text`, if it has any, and returns the new size.
-static size_t mask(const struct processes_run *run, void *text, size_t size)
-{
-    return run->masker ? masker_apply(run->masker, text, size) : size;
-}
-
 // Avoids lseek, which would wait for the lock on the file position that the command shares with us.
 static int64_t size_of(int file)
 {
@@ -272,18 +266,19 @@ static int64_t size_of(int file)
 // run that would otherwise have succeeded.
 static void collect_values(struct processes_run *run)
 {
-    uint8_t memory[LIMIT_VALUES_SIZE_MAX + 1];
-    const ssize_t size = run->values_file ? pread(run->values_file, memory, sizeof memory, 0) : 0;
-    if (size <= 0)
+    uint8_t memory[SUPERVISOR_VALUES_SIZE];
+    const struct bytes masked = run->child->masked_values
+                                    ? *run->child->masked_values
+                                    : supervisor_read_values(run->values_file, run->masker, memory);
+    if (!masked.size)
         return;
-    const struct bytes masked = bytes_of(memory, mask(run, memory, (size_t)size));
     const size_t line = values_find_malformed(masked);
-    if (size <= LIMIT_VALUES_SIZE_MAX && !line) {
+    if (masked.size <= LIMIT_VALUES_SIZE_MAX && !line) {
         buffer_add(&run->values, masked.data, masked.size);
         run->frame.data = buffer_view(&run->values);
     } else if (run->frame.result.status == LEDGER_OK) {
         const struct reason reason =
-            size > LIMIT_VALUES_SIZE_MAX
+            masked.size > LIMIT_VALUES_SIZE_MAX
                 ? reason_make(REASON_VALUES_TOO_LARGE, size_of(run->values_file), LIMIT_VALUES_SIZE_MAX)
                 : reason_make(REASON_VALUES_MALFORMED, line);
         run->frame.result.status = LEDGER_FAILED;
@@ -296,12 +291,11 @@ static void collect_values(struct processes_run *run)
 static void explain_restrictions(struct processes_run *run, bool has_survivor)
 {
     struct supervisor_report report = run->child->report;
-    char *leftover = report.leftover, *program = report.diagnosis.set_id_program;
+    const char *leftover = report.leftover, *program = report.diagnosis.set_id_program;
     if (run->cause != PROCESSES_NOT_STOPPED)
         return;
-    // The command can choose the names of its processes, and a secret may be its PATH.
-    leftover[mask(run, leftover, strlen(leftover))] = '\0';
-    program[mask(run, program, strlen(program))] = '\0';
+    if (!run->child->masked_values)
+        supervisor_mask_names(&report, run->masker);
     if (program[0])
         frame_add_reason(&run->frame, reason_make(REASON_SET_ID_IGNORED, program).packed);
     if (run->state != PROCESSES_RUNNING && leftover[0] && !has_survivor)
@@ -316,7 +310,7 @@ static bool explain_survivor(struct processes_run *run)
     char name[PROCESS_SET_NAME_SIZE];
     if (run->state != PROCESSES_KILLED || run->child->report.is_idle || process_set_is_empty(&set, name))
         return false;
-    name[mask(run, name, strlen(name))] = '\0';
+    name[masker_apply(run->masker, name, strlen(name))] = '\0';
     frame_add_reason(&run->frame, reason_make(REASON_PROCESS_SURVIVED, name).packed);
     return true;
 }

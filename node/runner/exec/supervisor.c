@@ -15,6 +15,7 @@
 
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/idle_memory.h"
 #include "node/runner/exec/stop_signal.h"
 #include "node/runner/exec/supervisor_protocol.h"
 #include "proto/base/text.h"
@@ -41,6 +42,8 @@ struct supervision { // of one command
     pid_t forwarder; // 0 if there is none
     int sinks[2];    // write ends of the runner's pipes while there is a forwarder, otherwise -1
     struct secret_files secret_files;
+    struct masker *masker;             // owned; NULL unless the command is a run with secrets
+    int values;                        // owned; the file behind $KATYDID_OUTPUT, or 0
     uint64_t report_at_ms, tick_at_ms; // monotonic, or UINT64_MAX
     unsigned tick_count;               // in this phase
 };
@@ -63,7 +66,7 @@ static void close_sinks(struct supervision *self)
 }
 
 // Forks the forwarder after the command, so that it does not delay the start.
-static void spawn_forwarded(struct supervision *self, const struct spawn_request *request, int values)
+static void spawn_forwarded(struct supervision *self, const struct spawn_request *request)
 {
     struct supervisor_report *report = &self->report;
     struct output_forwarder forwarder = {.options = request->forwarding, .secrets = &request->secrets};
@@ -72,7 +75,7 @@ static void spawn_forwarded(struct supervision *self, const struct spawn_request
         report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
         return;
     }
-    pipes.values = values;
+    pipes.values = self->values;
     pipes.secret_files = &self->secret_files;
     for (size_t i = 0; i < COUNT_OF(self->sinks); i++) {
         const int *ends = i ? pipes.errors : pipes.output;
@@ -97,21 +100,21 @@ static void start(struct supervision *self, const int files[SUPERVISOR_FILE_COUN
     const struct spawn_request *request = supervisor_read_request(files[SUPERVISOR_REQUEST], &memory);
     const struct spawn_pipes direct = {.output = {-1, self->sinks[0]},
                                        .errors = {-1, self->sinks[1]},
-                                       .values = files[SUPERVISOR_VALUES],
+                                       .values = self->values,
                                        .secret_files = &self->secret_files};
     if (!request)
         report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
     else if (needs_forwarder(request, self->sinks[0]))
-        spawn_forwarded(self, request, direct.values);
+        spawn_forwarded(self, request);
     else
         (void)!spawn_exec(request, &direct, &report->pid, &report->diagnosis);
     if (request)
         self->stop = (struct stop_signal){.mode = request->kill_mode, .signal = request->kill_signal};
+    if (request && report->pid && self->values)
+        self->masker = opened_secrets_new_masker(&request->secrets);
     if (memory.data)
         sodium_memzero(memory.data, memory.size);
     close(files[SUPERVISOR_REQUEST]);
-    if (direct.values)
-        close(direct.values);
     if (!self->forwarder)
         close_sinks(self);
     report->phase = report->pid ? SUPERVISOR_RUNNING : SUPERVISOR_EXITED;
@@ -196,7 +199,17 @@ static void send_report(struct supervision *self)
 {
     CLEANUP(buffer_deinit) struct buffer message = {0};
     struct wire wire = wire_writing(&message);
-    supervisor_wire_report(&wire, &self->report);
+    struct supervisor_report report = self->report;
+    struct masker *masker = report.phase >= SUPERVISOR_EXITED ? self->masker : NULL;
+    supervisor_mask_names(&report, masker);
+    supervisor_wire_report(&wire, &report);
+    if (masker) {
+        uint8_t memory[SUPERVISOR_VALUES_SIZE];
+        const struct bytes values = supervisor_read_values(self->values, masker, memory);
+        buffer_add_u8(&message, 1);
+        buffer_add(&message, values.data, values.size);
+        sodium_memzero(memory, sizeof memory);
+    }
     (void)!send(self->socket, message.data, message.size, MSG_NOSIGNAL);
     self->report_at_ms = UINT64_MAX;
 }
@@ -228,6 +241,18 @@ static void wait_for_event(struct supervision *self, uint64_t now_ms)
         tick(self);
 }
 
+static void close_values(struct supervision *self)
+{
+    if (self->values)
+        close(self->values);
+    if (self->masker) {
+        masker_free(self->masker);
+        memory_trim();
+    }
+    self->values = 0;
+    self->masker = NULL;
+}
+
 // Returns when no child is left: true if the runner was told so, and may send another START.
 static bool supervise(struct supervision *self)
 {
@@ -237,6 +262,8 @@ static bool supervise(struct supervision *self)
         const bool is_due = now_ms >= self->report_at_ms;
         if (is_due)
             send_report(self);
+        if (self->report.phase == SUPERVISOR_DONE)
+            close_values(self);
         if (self->report.is_idle)
             return is_due;
         wait_for_event(self, now_ms);
@@ -264,11 +291,14 @@ _Noreturn void supervisor_main(void)
         struct supervision self = {.socket = SOCKET_FD,
                                    .signals = signals,
                                    .set.supervisor = getpid(),
+                                   .values = files[SUPERVISOR_VALUES],
                                    .sinks = {files[SUPERVISOR_OUTPUT], files[SUPERVISOR_ERRORS]},
                                    .tick_at_ms = UINT64_MAX};
         start(&self, files);
         self.report_at_ms = clock_now_ms() + delay_ms;
         delay_ms = REPORT_MS;
+        if (self.masker) // other starts may wait for the first report, so masking must not delay it
+            send_report(&self);
         const bool is_reusable = supervise(&self);
         stop_signal_deinit(&self.stop);
         if (!is_reusable)

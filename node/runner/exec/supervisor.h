@@ -5,7 +5,7 @@
 //                                        +-- output forwarder, if one is needed
 //
 // The supervisor is this program, executed anew, so it has none of the runner's memory. It keeps the runner's
-// user, and reads nothing that a command writes. The runner decides when to stop and when to kill
+// user, and reads no pipe that a command writes to. The runner decides when to stop and when to kill
 // (supervisor_protocol.h). When the socket closes, which it does at the runner's death but not in a hot
 // upgrade, the supervisor kills the set.
 //

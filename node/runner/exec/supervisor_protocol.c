@@ -68,6 +68,22 @@ void supervisor_record_survivor(struct supervisor_report *report)
         supervisor_record_exit(report, report->pid, SIGKILL, &(struct rusage){0});
 }
 
+struct bytes supervisor_read_values(int file, struct masker *masker, uint8_t memory[SUPERVISOR_VALUES_SIZE])
+{
+    const ssize_t result = file ? pread(file, memory, SUPERVISOR_VALUES_SIZE, 0) : 0;
+    const size_t size = result > 0 ? (size_t)result : 0;
+    if (size == SUPERVISOR_VALUES_SIZE)
+        return bytes_of(memset(memory, 0, size), size);
+    return bytes_of(memory, masker_apply(masker, memory, size));
+}
+
+void supervisor_mask_names(struct supervisor_report *report, struct masker *masker)
+{
+    char *leftover = report->leftover, *program = report->diagnosis.set_id_program;
+    leftover[masker_apply(masker, leftover, strlen(leftover))] = '\0';
+    program[masker_apply(masker, program, strlen(program))] = '\0';
+}
+
 // --- requests ---
 // A request is copied as it lies in memory: one block {size, bytes} for each pointer that is not NULL. The
 // same walk measures it, writes it, and points its copy at the blocks.

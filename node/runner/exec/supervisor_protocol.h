@@ -5,6 +5,10 @@
 // one and may skip phases. A supervisor outlives a hot upgrade, so both encodings may only be extended at the
 // end. The request of a START is exempt, because a runner starts commands only through supervisors of its own
 // program.
+//
+// Masking takes up to 100 ms with the largest secrets, which the runner's loop cannot spare. So from EXITED
+// on, the supervisor of a run with secrets masks the names in its report, and appends the byte 1 and the
+// result of supervisor_read_values. Those of 1.1 do neither.
 #ifndef NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
 #define NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
 
@@ -57,6 +61,14 @@ void supervisor_record_exit(struct supervisor_report *report, pid_t pid, int sta
 // Counts the main process as killed if it has outlasted SIGKILL. It executes no more code of its own, and
 // exits as soon as the kernel lets it.
 void supervisor_record_survivor(struct supervisor_report *report);
+
+enum { SUPERVISOR_VALUES_SIZE = LIMIT_VALUES_SIZE_MAX + 1 };
+// Reads $KATYDID_OUTPUT from `file` (0 for none) into `memory`, and masks it unless `masker` is NULL. A
+// result that fills `memory` is too large, and is zeroed.
+struct bytes supervisor_read_values(int file, struct masker *masker, uint8_t memory[SUPERVISOR_VALUES_SIZE]);
+// Masks the names in the report, unless `masker` is NULL. The command can choose the names of its processes,
+// and a secret may be its PATH.
+void supervisor_mask_names(struct supervisor_report *report, struct masker *masker);
 
 // Returns a memfd with a copy of the request, or -1 with errno set.
 int supervisor_write_request(const struct spawn_request *request) WARN_UNUSED;

@@ -289,6 +289,8 @@ size_t masker_apply(struct masker *masker, void *text, size_t size)
 {
     CLEANUP(buffer_deinit) struct buffer masked = {0};
     struct masker_stream stream = {0};
+    if (!masker)
+        return size;
     masker_feed(masker, &stream, bytes_of(text, size), true, &masked);
     assert(masked.size <= size);
     if (masked.size)

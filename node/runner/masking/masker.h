@@ -48,7 +48,7 @@ struct masker *masker_decode(struct reader *reader) WARN_UNUSED;
 void masker_feed(struct masker *masker, struct masker_stream *stream, struct bytes input, bool is_last,
                  struct buffer *out);
 void masker_deinit_stream(struct masker_stream *stream); // erases and drops what is held back
-// Masks a complete text in place, and returns its new size, which is never larger.
+// Masks a complete text in place, and returns its new size, which is never larger. `masker` may be NULL.
 size_t masker_apply(struct masker *masker, void *text, size_t size) WARN_UNUSED;
 
 #endif

@@ -42,6 +42,23 @@ class Masking(fleet_case.FleetCase):
         self.assertLess(processes.resident_bytes_of(self.node.runner) - before, 20 << 20)
         self.node.run("cancel", "job")
 
+    def test_values_and_names_are_not_masked_by_the_runner(self):
+        def page_faults():
+            return int(pathlib.Path(f"/proc/{self.node.runner}/stat").read_text(encoding="utf-8").rpartition(")")[2].split()[7])
+
+        def cost(script):
+            before = page_faults()
+            self.node.run("run", "job", "--wait", "--", "-c", script)
+            return page_faults() - before
+
+        self.node.run("secret", "set", "A", "--node", self.node.name, stdin="x /~*'\"<&$\\" * 700)
+        self.node.add("job", *(f"--secret=A{number}=A" for number in range(16)), "--", "sh")
+        plain = cost("true")
+        for script in "echo key=value > $KATYDID_OUTPUT", "sleep 60 &":
+            self.assertLess(cost(script), plain + 700)  # the patterns fill more than 1,000 pages
+        said = self.node.run("run", "job", "--wait", "--", "-c", "printenv A0 > $KATYDID_OUTPUT", status=fleet.FAILED).stdout
+        self.assertIn("7701", said)
+
     @needs.descriptor_counts
     def test_long_output_is_complete_and_in_order(self):
         before = self.node.runner_file_count()
