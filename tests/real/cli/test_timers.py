@@ -171,6 +171,10 @@ class Systemd(Imports):
         self.write("daily.service", "[Service]\nExecStart=/planted\n")
         self.assertIn(b"/installed", subprocess.check_output(
             self.node.command("import", "systemd", "--direct", "daily.timer"), cwd=self.fleet.folder, env=self.fleet.environment))
+        self.write("dialy.timer", "[Timer]\nOnCalendar=daily\nUnit=daily.service\n")
+        self.assertIn(b"write ./dialy.timer", subprocess.run(
+            self.node.command("import", "systemd", "dialy.timer"), cwd=self.fleet.folder, env=self.fleet.environment,
+            capture_output=True, check=False).stderr)
 
     @needs.root
     def test_the_timers_of_a_user_have_the_rights_of_that_user(self):

@@ -24,6 +24,11 @@ class Names(Desk):
         self.type("katydid key grant guest --expires 90d")
         self.assertNotIn("planted", self.operators())
         self.assertTrue(self.operators()["guest"]["expires"])
+        os.rename(os.path.join(self.folder, "guest"), os.path.join(self.folder, "geust"))
+        self.type("! katydid key grant geust --expires 90d")
+        self.assertNotIn("planted", self.operators())
+        self.type("katydid key grant ./geust")
+        self.assertIn("planted", self.operators())
 
     def test_request_changes_no_known_key_and_takes_no_reserved_name(self):
         self.one.operator("anna")

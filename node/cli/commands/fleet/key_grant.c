@@ -245,16 +245,13 @@ static int use_request(struct granting *granting, const char *path)
     return COMMAND_DONE;
 }
 
-// An operator's name wins over a file, which another user may have put into the working directory.
+// The spelling says what is a file, because another user may have put one into the working directory.
 static int select_operator(const struct command_line *line, struct granting *granting)
 {
     const char *target = command_line_argument(line, 1);
     const struct authority_log_operator *named = key_find_operator(&granting->session.trust, target);
-    const bool is_file = strcmp(target, "-") == 0 || access(target, F_OK) == 0;
+    const bool is_file = strcmp(target, "-") == 0 || strchr(target, '/') || name_glob("*.request", target);
     if (named) {
-        if (is_file)
-            print_notice("%s is an operator, so the file of that name is ignored; ./%s names the file",
-                         target, target);
         memcpy(granting->entry.operator_.name, named->name, strlen(named->name) + 1);
         granting->entry.operator_.key = named->key;
     } else if (is_file) {
@@ -262,8 +259,9 @@ static int select_operator(const struct command_line *line, struct granting *gra
         RETURN_IF_ERROR(use_request(granting, target));
     } else {
         return print_status(COMMAND_NOT_FOUND,
-                            "%s: no such file, and no operator of that name; `katydid key list` shows them",
-                            target);
+                            "there is no operator named %s; `katydid key list` shows them. For a request in "
+                            "a file, write ./%s",
+                            target, target);
     }
     const struct node_id id = node_id_of(&granting->entry.operator_.key);
     const struct authority_log_operator *existing =

@@ -113,9 +113,9 @@ static const char *choose(struct search *search, const char *what)
                            ? what
                            : arena_text_format(search->manager.arena, "%s.timer", what);
     const char *why = unit_file_load(&search->manager, name, &unit);
-    // An installed timer wins over a file, which another user may have put into the working directory.
-    if (!unit.path && name == what && access(what, F_OK) == 0)
-        return choose_path(search, what);
+    // Only a path names a file, because another user may have put one into the working directory.
+    if (!unit.path && access(what, F_OK) == 0)
+        return arena_text_format(search->manager.arena, "%s; for the file here, write ./%s", why, what);
     get_timer(search, name)->is_chosen = true;
     return why;
 }
