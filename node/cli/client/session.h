@@ -17,7 +17,6 @@ struct session {
     size_t record_count, record_capacity;
     // True with --print-records: the records are written to stdout instead of being submitted.
     bool is_printing;
-    bool has_trigger_ids; // every node is known to have FEATURES_TRIGGER_IDS
 };
 
 // The open functions return a command_status and print errors to stderr. Call session_close() even after a

@@ -282,17 +282,21 @@ int demand_fit_triggers(struct session *session, struct definition *definition,
                         const struct definition *before)
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
-    if (!definition->trigger_id_count || session->has_trigger_ids)
+    return demand_fit_triggers_among(session, definition, before, &nodes);
+}
+
+int demand_fit_triggers_among(struct session *session, struct definition *definition,
+                              const struct definition *before, struct demand_nodes *nodes)
+{
+    if (!definition->trigger_id_count)
         return COMMAND_DONE;
     CLEANUP(client_close) struct client client = {0}; // `apply` is still reading jobs from the first
-    if (!client_open_again(&session->client, &client))
+    if (!nodes->is_loaded && !client_open_again(&session->client, &client))
         return print_failure("cannot open a second connection to the agent; try again");
-    RETURN_IF_ERROR(demand_nodes_load(&client, &nodes));
-    session->has_trigger_ids = true;
-    for (const struct control_member *node = nodes.members; node < nodes.members + nodes.count; node++) {
+    RETURN_IF_ERROR(demand_nodes_load(&client, nodes));
+    for (const struct control_member *node = nodes->members; node < nodes->members + nodes->count; node++) {
         if (features_has(&node->features, FEATURES_TRIGGER_IDS))
             continue;
-        session->has_trigger_ids = false;
         if (node->has_unknown_features && before->trigger_id_count)
             continue;
         if (node->is_worker && !demand_may_run(&session->signer, definition, node))

@@ -29,6 +29,9 @@ int demand_check_among(struct session *session, const struct definition *definit
 // to keep their identities.
 int demand_fit_triggers(struct session *session, struct definition *definition,
                         const struct definition *before) WARN_UNUSED;
+// The same, but reuses the node list in `nodes`.
+int demand_fit_triggers_among(struct session *session, struct definition *definition,
+                              const struct definition *before, struct demand_nodes *nodes) WARN_UNUSED;
 // Prints a notice if every node that the job selects is offline. If there are `targets`, only those count.
 void demand_notice_offline(struct client *client, const struct definition *definition,
                            const struct node_id *targets, size_t target_count);

@@ -68,6 +68,7 @@ struct plan {
     bool has_taken_over;               // a job had another source
     const struct apply_revert *revert; // NULL for the user's own files
     struct session session;
+    struct demand_nodes nodes;
     struct sign_batch *batch; // owned; one record for each step that changes a job
     struct attachments attachments;
     struct step *steps; // owned; one step per job in `set`, in order, then one per job to be deleted
@@ -89,6 +90,7 @@ static void plan_deinit(struct plan *plan)
     free(plan->steps);
     free(plan->works);
     attachments_deinit(&plan->attachments);
+    demand_nodes_deinit(&plan->nodes);
     session_close(&plan->session);
     job_set_deinit(&plan->set);
 }
@@ -144,7 +146,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     if (view->row) {
         job_view_base(&session->trust, view, &base);
         job_change_set_next(definition, &base, stamp);
-        RETURN_IF_ERROR(demand_fit_triggers(session, definition, base.definition));
+        RETURN_IF_ERROR(demand_fit_triggers_among(session, definition, base.definition, &plan->nodes));
         job_yaml_print_beside(base.definition, definition, name, &step->before);
         job_yaml_print_beside(definition, base.definition, name, &step->after);
         if (source && !has_source(base.definition, source))
