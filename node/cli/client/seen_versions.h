@@ -17,6 +17,9 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_SECRET = 4,     // a value or its deletion
     SEEN_NODE = 5,       // by node and signer; the mark is the serial number of a node record
     SEEN_REVOCATION = 6, // by key id; the mark is 1
+    // By node name, the mark counts the name's holders. By node id and name, it is the count when that node
+    // last became the holder.
+    SEEN_HOLDER = 7,
 };
 
 struct seen_versions;

@@ -62,6 +62,47 @@ bool nodes_verify(const struct directory *directory, const struct fleet_id *flee
     return node && !node->is_purged && envelope_verify(ret_envelope, fleet, &node->key, ret_id) == 0;
 }
 
+static uint64_t holder_key(const struct directory_node *node)
+{
+    return seen_key(SEEN_HOLDER, print_hex(&node->id, sizeof node->id).text, node->name);
+}
+
+static void remember_holder(const struct session *session, const struct directory_node *node)
+{
+    struct seen_versions *seen = session->trust.seen;
+    const uint64_t name_key = seen_key(SEEN_HOLDER, "", node->name), count = seen_get(seen, name_key);
+    if (node->is_revoked || node->has_lost_name || (count && seen_get(seen, holder_key(node)) == count))
+        return;
+    seen_raise(seen, name_key, count + 1);
+    seen_raise(seen, holder_key(node), count + 1);
+}
+
+// Returns true if the agent has no record of the node that held `name` when this user last looked. A node
+// that was expelled or has lost its name keeps its records.
+static bool lacks_holder(const struct session *session, const char *name)
+{
+    const uint64_t count = seen_get(session->trust.seen, seen_key(SEEN_HOLDER, "", name));
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_named(&session->directory, name, node));)
+        if (seen_get(session->trust.seen, holder_key(node)) == count)
+            return false;
+    return true;
+}
+
+int nodes_check_holder(const struct session *session, const struct directory_node *node)
+{
+    if (node->has_lost_name)
+        return print_failure("several nodes are called %s, and %s does not hold that name; use an id from "
+                             "`katydid members --all --json`, or expel the wrong node",
+                             node->name, print_hex(&node->id, 4).text);
+    if (lacks_holder(session, node->name))
+        return print_failure("the agent lacks the node that you have seen as %s, and shows another; use "
+                             "another peer, or accept the new node with `katydid role %s %s`",
+                             node->name, print_hex(&node->id, sizeof node->id).text,
+                             node->is_worker ? "worker" : "peer");
+    return COMMAND_DONE;
+}
+
 int nodes_load(struct session *session)
 {
     struct client *client = &session->client;
@@ -81,11 +122,14 @@ int nodes_load(struct session *session)
     if (!nodes_fill(buffer_view(&records), log, &session->directory))
         return print_failure("the agent sent forged or malformed node records; do not trust it");
     directory_resolve_names(&session->directory);
-    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        if (!lacks_holder(session, node->name))
+            remember_holder(session, node);
         for (const struct directory_record *record = node->records; record; record = record->next)
             if (record->kind == ENVELOPE_NODE && record->body.node.serial <= node->serial)
                 seen_raise(session->trust.seen, seen_key_of_node(&node->id, &record->signer),
                            record->body.node.serial);
+    }
     return COMMAND_DONE;
 }
 
@@ -152,7 +196,7 @@ static bool was_unrestricted(const struct authority_log_operator *operator_)
     return false;
 }
 
-bool nodes_is_outdated(const struct session *session, const struct directory_node *node)
+static bool lacks_record(const struct session *session, const struct directory_node *node)
 {
     const struct authority_log *log = &session->trust.log;
     for (size_t i = 0; i < log->operator_count; i++)
@@ -160,6 +204,11 @@ bool nodes_is_outdated(const struct session *session, const struct directory_nod
             node->serial < seen_get(session->trust.seen, seen_key_of_node(&node->id, &log->operators[i].id)))
             return true;
     return false;
+}
+
+bool nodes_is_outdated(const struct session *session, const struct directory_node *node)
+{
+    return lacks_record(session, node) || lacks_holder(session, node->name);
 }
 
 // Returns the node's own runner key, or NULL if that is unknown. If its records disagree, only admissions
@@ -215,6 +264,8 @@ int nodes_find(struct session *session, const char *text, const struct directory
     *ret_node = directory_find(&session->directory, &id);
     if (*ret_node && !matches_node(&id, (*ret_node)->name, text))
         return nodes_refuse_listed(text);
+    if (*ret_node && strcmp((*ret_node)->name, text) == 0)
+        return nodes_check_holder(session, *ret_node);
     if (!*ret_node && nodes_are_partial(session))
         return print_status(COMMAND_NOT_FOUND,
                             "this worker knows no node named %s; use a peer from `katydid members`", text);
@@ -295,7 +346,7 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
 int nodes_sign_edit(struct session *session, const struct directory_node *node, struct node_record record)
 {
     const struct public_key *own = find_own_key(&session->trust.log, node);
-    if (nodes_is_outdated(session, node))
+    if (lacks_record(session, node))
         return print_failure("the agent lacks the expulsion or the labels of %s that you have seen; use "
                              "another peer, or remove %s/versions if that change is void",
                              node->name, session->trust.keys);
@@ -309,6 +360,7 @@ int nodes_sign_edit(struct session *session, const struct directory_node *node, 
                      "that were sealed to it since",
                      node->name);
     record.runner_key = *own;
+    remember_holder(session, node);
     nodes_sign(session, &record, session_add(session));
     return COMMAND_DONE;
 }

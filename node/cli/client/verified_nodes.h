@@ -24,14 +24,18 @@ int nodes_load(struct session *session) WARN_UNUSED;
 // After nodes_load(), returns true on an attached worker, which knows no other workers and only its own jobs.
 bool nodes_are_partial(const struct session *session);
 // Returns true if this user has seen a later record about the node, such as its expulsion, than the agent
-// shows. A record does not count once a checkpoint has made its signer's grant void.
+// shows, or a holder of its name that the agent lacks. A record does not count once a checkpoint has made its
+// signer's grant void.
 bool nodes_is_outdated(const struct session *session, const struct directory_node *node);
 // Returns true if an operator has replaced the node's runner key, which no command does, or if only a revoked
 // key vouches for a node that has never run. Check it before sealing anything to the node.
 bool nodes_has_unvouched_key(const struct session *session, const struct directory_node *node);
 #define NODES_UNVOUCHED_TEXT                                                                                 \
     "a stolen key may have chosen its runner key; `katydid label` restores the original"
-// Finds a node by name or by id prefix. Current members take precedence over former ones.
+// Fails unless the node's name stands for it: by the signed records, which must include those of the name's
+// last holder that this user has seen.
+int nodes_check_holder(const struct session *session, const struct directory_node *node) WARN_UNUSED;
+// Finds a node by id prefix, or by a name that it holds. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
 // Sets `workers` in a definition that is pinned to a worker. Loads the node records if necessary.
@@ -47,6 +51,7 @@ int nodes_check_unrestricted(const struct session *session) WARN_UNUSED;
 // The copy points into `node`.
 struct node_record nodes_record(const struct session *session, const struct directory_node *node);
 // Signs the modified copy into the session, with the node's original runner key. Fails if that is unknown.
+// The user thereby accepts the node in place of a missing holder of its name.
 int nodes_sign_edit(struct session *session, const struct directory_node *node,
                     struct node_record record) WARN_UNUSED;
 // Fails if the name or id prefix `text` also matches a node other than `node`, including a former node that

@@ -17,6 +17,8 @@ int copy_key_pair(const struct copy_key *key, struct session *session, const str
 {
     RETURN_IF_ERROR(nodes_load(session));
     const struct directory_node *entry = directory_find(&session->directory, node);
+    if (entry)
+        RETURN_IF_ERROR(nodes_check_holder(session, entry));
     if (entry && nodes_is_outdated(session, entry))
         return print_failure("the agent lacks the expulsion or the labels of %s that you have seen; use "
                              "another peer, or remove %s/versions if that change is void",

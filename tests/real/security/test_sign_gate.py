@@ -43,7 +43,10 @@ class Gate(fleet_case.FleetCase):
         subprocess.run(["cp", "-a", self.node.directory, copy], check=True)
         self.node.start()
         for command in commands:
-            self.node.run(*command.split(), stdin="value")
+            if callable(command):
+                command()
+            else:
+                self.node.run(*command.split(), stdin="value")
         self.node.stop()
         shutil.rmtree(self.node.directory)
         os.rename(copy, self.node.directory)
@@ -155,6 +158,27 @@ class Gate(fleet_case.FleetCase):
         self.hide("label one trusted=no")
         self.assertIn("you have seen", self.node.run("label", "one", "site=a", status=fleet.FAILED).stderr)
         self.assertIn("you have seen", self.node.run("cp", *fleet.USER, __file__, ":" + self.fleet.path("to"), status=fleet.FAILED).stderr)
+
+    def join_vault(self, folder):
+        self.fleet.node(folder).run("join", "-", "--name", "vault", stdin=self.node.run("invite").stdout)
+
+    def test_namesake_does_not_stand_for_a_hidden_node(self):
+        self.hide(lambda: self.join_vault("real"), "label vault db=yes")
+        self.join_vault("namesake")
+        self.refused_name("label", "vault", "a=b")
+        self.refused_name("label", "v*", "a=b")
+        self.refused_name("exec", "-n", "--node", "v*", *fleet.USER, "--", "true")
+        self.refused_name("cp", *fleet.USER, __file__, "vault:to")
+        said = self.node.run("secret", "set", "pw", "--node", "vault", stdin="value", status=fleet.FAILED).stderr
+        self.assertIn("another node of its name", said)
+        self.node.run(*self.refused_name("expel", "vault"))
+        self.node.run("expel", "vault")
+        self.join_vault("successor")
+        self.node.run("label", "vault", "a=b")
+
+    def refused_name(self, *command):
+        """Returns the command that accepts the node."""
+        return re.search(r"have seen as vault.*`katydid (.*)`", self.node.run(*command, status=fleet.FAILED).stderr)[1].split()
 
     def test_outdated_job(self):
         node = self.node

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/files/destination.h"
@@ -54,8 +53,8 @@ static void add_collect(struct command_line *exec, const char *path, struct dest
     exec_add_option(exec, "--collect", marked, arena);
 }
 
-// Seals the attached files to the nodes. The agent has listed those, so their signed records must confirm it.
-// A node without a key fails by itself, and does not hold up the others.
+// Seals the attached files to the nodes. A node without a key fails by itself, and does not hold up the
+// others.
 static int seal_to_nodes(void *context, struct session *session, const struct definition *definition,
                          const struct exec_nodes *nodes, struct content_seal *seal)
 {
@@ -63,17 +62,9 @@ static int seal_to_nodes(void *context, struct session *session, const struct de
     struct hash *keys = arena_alloc(copying->arena, nodes->count, sizeof *keys);
     copying->key.signer = session->signer.operator_->id;
     snprintf(copying->key.user, sizeof copying->key.user, "%s", definition->user);
-    RETURN_IF_ERROR(nodes_load(session));
-    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
-        const struct directory_node *entry = directory_find(&session->directory, &node->id);
-        if (!entry || !directory_node_is_selected(entry, definition))
-            return nodes_refuse_listed(node->name);
-        if (definition->node[0] && entry->has_lost_name)
-            print_notice("several nodes are called %s; see `katydid status`", node->name);
-        else if (copy_key_pair(&copying->key, session, &node->id, node->name, &keys[seal->count]) ==
-                 COMMAND_DONE)
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
+        if (copy_key_pair(&copying->key, session, &node->id, node->name, &keys[seal->count]) == COMMAND_DONE)
             seal->count++;
-    }
     seal->pair_keys = keys;
     clock_entropy(&seal->content_key, sizeof seal->content_key);
     return seal->count ? COMMAND_DONE : print_failure("nothing was copied");

@@ -228,7 +228,8 @@ static int follow(struct session *session, struct exec_report *report, struct at
     return COMMAND_DONE;
 }
 
-// The agent has listed the nodes, and their ids will be signed in place of the selectors.
+// The agent has listed the nodes, and their ids will be signed in place of the selectors, or files sealed to
+// them.
 static int check_listed(struct session *session, const struct definition *definition,
                         const struct exec_nodes *nodes)
 {
@@ -237,6 +238,8 @@ static int check_listed(struct session *session, const struct definition *defini
         const struct directory_node *entry = directory_find(&session->directory, &nodes->items[i].id);
         if (!entry || !directory_node_is_selected(entry, definition))
             return nodes_refuse_listed(nodes->items[i].name);
+        if (!entry->has_lost_name) // a namesake must not stop a command for all nodes
+            RETURN_IF_ERROR(nodes_check_holder(session, entry));
     }
     return COMMAND_DONE;
 }
@@ -251,8 +254,6 @@ static int select_nodes(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(node_selection_widen(session, definition));
     RETURN_IF_ERROR(transient_run_fit(session, definition, arena));
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
-    if (nodes->is_listed)
-        RETURN_IF_ERROR(check_listed(session, definition, nodes));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
     return COMMAND_DONE;
@@ -318,6 +319,8 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         RETURN_IF_ERROR(transient_run_read_input(line, &definition, &arena));
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(select_nodes(line, &session, &arena, &definition, &nodes));
+    if (nodes.is_listed || copy)
+        RETURN_IF_ERROR(check_listed(&session, &definition, &nodes));
     if (copy) {
         RETURN_IF_ERROR(copy->on_selected(copy->context, &session, &definition, &nodes, &origin.seal));
         RETURN_IF_ERROR(attachments_hash_from(&definition.files, origin));

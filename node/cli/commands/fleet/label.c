@@ -128,6 +128,7 @@ static int label_matches(const struct command_line *line, struct session *sessio
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (node->is_revoked || node->has_lost_name || !name_glob(pattern, node->name))
             continue;
+        RETURN_IF_ERROR(nodes_check_holder(session, node));
         struct labelling *labelling = APPEND(matches.items, matches.count, matches.capacity);
         *labelling = (struct labelling){.node = node, .is_matched = true};
         RETURN_IF_ERROR(change_all(line, node, labelling));

@@ -161,7 +161,9 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
                 node->name);
         else if (nodes_is_outdated(&command->session, node))
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
-                .node = node, .is_new = true, .doubt = "the agent lacks its expulsion or its latest labels"};
+                .node = node,
+                .is_new = true,
+                .doubt = "the agent lacks its expulsion or its latest labels, or another node of its name"};
         else if (nodes_has_unvouched_key(&command->session, node))
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) =
                 (struct secret_node){.node = node, .is_new = true, .doubt = NODES_UNVOUCHED_TEXT};
