@@ -26,7 +26,6 @@
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/core/scheduling/triggers/triggers.h"
-#include "node/core/scheduling/triggers/unclaimed_request.h"
 #include "proto/base/arena.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
@@ -422,7 +421,7 @@ void ingest_apply_changes(struct ingest *ingest)
     }
     for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));) {
         manual_runs_execute(ingest->schedule, row);
-        unclaimed_request_inquire_deleted(ingest->schedule, row);
+        manual_runs_record_deleted(ingest->schedule, row);
     }
     for (struct reconcile_item dropped; table_pop_dropped(&ingest->self->table, &dropped);)
         ingest_drop_record(ingest, &dropped.id, dropped.stamp);

@@ -47,8 +47,8 @@
 #include "node/core/scheduling/scheduler/suspension_skips.h"
 #include "node/core/scheduling/scheduler/task_changes.h"
 #include "node/core/scheduling/triggers/inbox_upkeep.h"
+#include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/core/scheduling/triggers/triggers.h"
-#include "node/core/scheduling/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/definition_validator.h"
 #include "proto/base/bytes.h"
@@ -418,7 +418,7 @@ static void end_schedule(struct ingest *ingest, struct job *job, struct table_jo
     for (const struct table_run_request *request = NULL;
          backlog_is_responsible(job) &&
          (request = table_next_request_of(&ingest->self->table, job->name, RUN_REQUEST_RUN, request));)
-        unclaimed_request_inquire_deleted(ingest->schedule, request);
+        manual_runs_record_deleted(ingest->schedule, request);
 }
 
 void jobs_update(struct ingest *ingest, struct table_job *row)

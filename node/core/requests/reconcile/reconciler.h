@@ -11,7 +11,7 @@
 //     open_joins.c          its join has waited for longer than history is kept (in causes)
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
 //     record_reader.c       it expired while this node was offline (in runs)
-//     unclaimed_request.c   no owner saw its run request in time (in triggers)
+//     backlog_review.c      no owner saw it in time (in backlog)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //
 // missed_upstream.c writes no record, but sends a returning node the upstream results that can still run.
@@ -23,6 +23,7 @@
 #define NODE_CORE_REQUESTS_RECONCILE_RECONCILER_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct ingest;
 struct hash;
@@ -35,6 +36,9 @@ void reconciler_survey(struct ingest *ingest);
 // Returns false while work that has expired during an outage is being examined, so that its records must
 // stay.
 bool reconciler_may_prune(struct ingest *ingest);
+// Call before the table is pruned up to the Unix time `until_ms`. A run request with an open inquiry may be
+// known nowhere else. It leaves the table, but stays on disk until that inquiry is settled.
+void reconciler_set_requests_aside(struct ingest *ingest, int64_t until_ms);
 // Notes that this node has accepted the record from a client, and no peer has confirmed a copy.
 void reconciler_note_unconfirmed(struct ingest *ingest, const struct hash *record);
 // Opens an inquiry for each of the job's doubts (job/open_occurrences.h), if a review is due.

@@ -14,8 +14,10 @@
 #include "node/core/jobs/run/skip_writer.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
+#include "node/core/requests/reconcile/reconciler.h"
 #include "node/core/scheduling/triggers/event_trigger.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/time_units.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -156,6 +158,22 @@ static enum inquiry_next_step examine(struct ingest *ingest, const struct inquir
     if (cause->origin == INQUIRY_UNCLAIMED)
         return inquiry_may_close(ingest->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
     return INQUIRY_ASK;
+}
+
+void reconciler_set_requests_aside(struct ingest *ingest, int64_t until_ms)
+{
+    struct self *self = ingest->self;
+    for (const struct inquiry *inquiry = tree_find_first(&self->inquiries.all); inquiry;
+         inquiry = tree_find_after(&self->inquiries.all, inquiry)) {
+        const struct table_run_request *row =
+            inquiry->kind == INQUIRY_CAUSE ? jobs_find_request(ingest->jobs, &inquiry->subject.cause) : NULL;
+        struct reconcile_item dropped;
+        if (!row || row->record->expires_ms > until_ms - until_ms % HOUR_MS) // as in table_prune()
+            continue;
+        table_forget(&self->table, &(struct record_id){inquiry->subject.cause});
+        if (table_pop_dropped(&self->table, &dropped))
+            ((struct inquiry_cause *)inquiry->detail)->request_stamp = dropped.stamp;
+    }
 }
 
 // Returns `next`. If that ends the inquiry, deletes the run request that was kept for it.

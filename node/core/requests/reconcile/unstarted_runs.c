@@ -25,8 +25,10 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/triggers/event_trigger.h"
+#include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
@@ -42,8 +44,7 @@ enum {
 
 struct pass {
     struct ingest *ingest;
-    int64_t since_ms, until_ms; // the span of wall time whose expiries are examined
-    uint64_t turn_ms;           // delay of the next query that this node cannot answer itself
+    uint64_t turn_ms; // delay of the next query that this node cannot answer itself
 };
 
 struct expired {
@@ -51,21 +52,6 @@ struct expired {
     int64_t at_ms, expires_ms; // wall times of the event or request
     bool is_overtaken;         // by an edit of the placement
 };
-
-static bool is_in_pass(const struct pass *pass, const struct event_set_item *event)
-{
-    return pass->since_ms < event->expires_ms && event->expires_ms <= pass->until_ms;
-}
-
-// Returns true if any event has expired within the pass. Most passes end with this test.
-static bool has_expiries(const struct pass *pass)
-{
-    const struct self *self = pass->ingest->self;
-    for (size_t i = 0; i < self->events.count; i++)
-        if (is_in_pass(pass, self->events.items[i]))
-            return true;
-    return false;
-}
 
 // Returns true if this node did not see the wall time `expires_ms` pass.
 static bool is_unseen(const struct ingest *ingest, int64_t expires_ms)
@@ -163,6 +149,21 @@ static void examine_tasks(struct pass *pass, const struct job *job, const struct
     }
 }
 
+// Examines a request that is about to be pruned, and so can no longer reach the owner by table sync.
+static void examine_stranded(const struct ingest *ingest, const struct job *job,
+                             const struct run_request *request, struct attempts_key key)
+{
+    key.target = jobs_target(ingest->jobs, job);
+    if (!fleet_is_worker(ingest->fleet, &ingest->self->id) ||
+        (jobs_may_own(ingest->jobs, job, &ingest->self->id) &&
+         recovery_targets_self(ingest->schedule, request) &&
+         stamp_wall_ms(request->stamp) >= cause_earliest_ms(ingest->jobs, job)))
+        backlog_review_unclaimed(ingest->schedule, job,
+                                 &(struct backlog_row){.key = key,
+                                                       .stamp = request->stamp,
+                                                       .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
+}
+
 static void examine_request(struct pass *pass, const struct table_run_request *row)
 {
     const struct ingest *ingest = pass->ingest;
@@ -170,6 +171,9 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
     char name[NAME_JOB_SIZE];
     recovery_request_job(request, name);
     const struct job *job = jobs_find_incarnation(ingest->jobs, name, request->incarnation);
+    const bool is_stranded = row->record->expires_ms <= ingest->self->wall_ms;
+    if (is_stranded)
+        manual_runs_record_deleted(ingest->schedule, row);
     if (!job || !job->row || request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row))
         return;
     JOBS_WORK_ON(ingest->jobs, job);
@@ -179,10 +183,14 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
                                   run_version_is_overtaken(ingest->jobs, job, request)};
     if (transient_is_job(name) && is_unseen(ingest, cause.expires_ms)) // `status` lists it without a record
         return;
-    if (!cause.is_overtaken && job->spec.is_per_node && request->target_count && !transient_is_job(name))
+    if (fleet_is_worker(ingest->fleet, &ingest->self->id) || !(cause.is_overtaken || job->spec.is_per_node)) {
+        if (is_stranded)
+            examine_stranded(ingest, job, request, cause.key);
+    } else if (!cause.is_overtaken && request->target_count && !transient_is_job(name)) {
         examine_tasks(pass, job, request, cause);
-    else if (cause.is_overtaken || job->spec.is_per_node)
+    } else {
         examine(pass, job, cause);
+    }
 }
 
 static bool is_due(const struct ingest *ingest, const struct job *job, uint16_t index,
@@ -208,38 +216,42 @@ static void examine_own(struct pass *pass, const struct job *job, struct expired
         inquire(pass, job, &cause);
 }
 
-static void examine_events(struct pass *pass, const struct job *job, bool is_worker)
+static void examine_event(struct pass *pass, const struct job *job, const struct event_set_item *event)
 {
     const struct ingest *ingest = pass->ingest;
-    for (size_t i = 0; job->row && job->spec.has_event_trigger && i < ingest->self->events.count; i++) {
-        const struct event_set_item *event = ingest->self->events.items[i];
-        if (!is_in_pass(pass, event) || !(job->spec.is_per_node || is_unseen(ingest, event->expires_ms)))
+    const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id),
+               is_late = is_unseen(ingest, event->expires_ms);
+    if (!job || !job->row || !(job->spec.is_per_node || is_late))
+        return;
+    JOBS_WORK_ON(ingest->jobs, job);
+    struct expired cause = {{.cause = event->id.hash}, stamp_wall_ms(event->stamp), event->expires_ms, false};
+    for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
+        cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
+        if (!is_due(ingest, job, cause.key.trigger, event))
             continue;
-        struct expired cause = {
-            {.cause = event->id.hash}, stamp_wall_ms(event->stamp), event->expires_ms, false};
-        for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
-            cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
-            if (!is_due(ingest, job, cause.key.trigger, event))
-                continue;
-            const struct ledger_occurrence run = jobs_occurrence(job, &cause.key);
-            run_record_on_expiry(ingest->self, job, &run,
-                                 is_unseen(ingest, event->expires_ms) ? EVIDENCE_SYNC_MS : 0);
-            if (!is_worker)
-                examine(pass, job, cause);
-            if (is_worker || job->spec.is_per_node)
-                examine_own(pass, job, cause);
-        }
+        const struct ledger_occurrence run = jobs_occurrence(job, &cause.key);
+        run_record_on_expiry(ingest->self, job, &run, is_late ? EVIDENCE_SYNC_MS : 0);
+        if (!is_worker)
+            examine(pass, job, cause);
+        if (is_worker || job->spec.is_per_node)
+            examine_own(pass, job, cause);
     }
 }
 
 void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms)
 {
-    struct pass pass = {ingest, since_ms, until_ms, 0};
-    const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id);
+    struct pass pass = {ingest, 0};
     for (const struct table_run_request *row = NULL;
-         !is_worker && (row = table_next_expiring(&ingest->self->table, since_ms, until_ms, row));)
+         (row = table_next_expiring(&ingest->self->table, since_ms, until_ms, row));)
         examine_request(&pass, row);
-    if (has_expiries(&pass))
-        JOBS_FOR_EACH (i, ingest->jobs)
-            examine_events(&pass, ingest->jobs->items[i], is_worker);
+    for (size_t i = 0; i < ingest->self->events.count; i++) {
+        const struct event_set_item *event = ingest->self->events.items[i];
+        if (event->expires_ms <= since_ms || event->expires_ms > until_ms)
+            continue;
+        if (event->is_webhook) // it bears the name of its job
+            examine_event(&pass, jobs_find(ingest->jobs, event->name), event);
+        else
+            NAME_INDEX_FOR_EACH (k, event_trigger_listeners(ingest->schedule), event->name)
+                examine_event(&pass, ingest->jobs->by_index[k], event);
+    }
 }

@@ -28,7 +28,6 @@
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/core/scheduling/triggers/interval_fill_in.h"
 #include "node/core/scheduling/triggers/triggers.h"
-#include "node/core/scheduling/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
 
 enum {
@@ -209,7 +208,7 @@ static void wake_on_change(struct core *core)
 
 static void prune(struct core *core)
 {
-    unclaimed_request_set_aside(&core->schedule, clock_aging_ms(&core->self));
+    reconciler_set_requests_aside(&core->ingest, clock_aging_ms(&core->self));
     table_prune(&core->self.table, clock_aging_ms(&core->self));
     ingest_apply_changes(&core->ingest);
 }

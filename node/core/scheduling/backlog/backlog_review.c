@@ -12,6 +12,7 @@
 #include "node/core/jobs/replication/catch_up_turns.h"
 #include "node/core/jobs/replication/replication.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/peer/member_change_message.h"
 
@@ -91,17 +92,19 @@ static void offer_results(struct schedule *schedule, const struct node_id *owner
     }
 }
 
-static void inquire(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+void backlog_review_unclaimed(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    schedule->backlog_sources[row->kind]->restore(schedule, job, row);
+    const bool is_cancelled = recovery_cancels_cause(schedule, job, row->stamp);
     const struct ledger_occurrence run = jobs_occurrence(job, &row->key);
     const struct inquiry_cause cause = {.root = cause_root(schedule->sources, job, &row->key),
                                         .at_ms = stamp_wall_ms(row->stamp),
                                         .since_ms = stamp_wall_ms(row->stamp),
-                                        .status = LEDGER_MISSED,
+                                        .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED,
                                         .condition = INQUIRY_IF_NOWHERE,
                                         .origin = INQUIRY_UNCLAIMED};
-    inquiry_open_cause(schedule->self, &run, &cause, row->expired, 0);
+    inquiry_open_cause(schedule->self, &run, &cause,
+                       is_cancelled ? REASON_CONST(CANCELLED_BEFORE_START) : row->expired,
+                       (uint64_t)MAX_OF(row->expires_ms - schedule->self->wall_ms, 0));
 }
 
 void backlog_review_row(struct schedule *schedule, const struct job *job, struct backlog_lane *lane,
@@ -112,7 +115,8 @@ void backlog_review_row(struct schedule *schedule, const struct job *job, struct
         return;
     const bool is_reviewed = lane->review.is_running && lane->review.epoch == owner_epoch(schedule, job);
     if (is_reviewed && wall_ms >= overdue_ms) {
-        inquire(schedule, job, row);
+        schedule->backlog_sources[row->kind]->restore(schedule, job, row);
+        backlog_review_unclaimed(schedule, job, row);
         return;
     }
     if (is_reviewed && row->kind == BACKLOG_MEMBER)

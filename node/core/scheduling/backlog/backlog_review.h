@@ -17,5 +17,9 @@ void backlog_review_lane(struct schedule *schedule, struct job *job, struct back
 // Call for each row that is set aside.
 void backlog_review_row(struct schedule *schedule, const struct job *job, struct backlog_lane *lane,
                         const struct backlog_row *row);
+// Has the fleet asked about the row's run once it has expired, and a skip record written if it has none
+// (reconcile/unrecorded_causes.c). The row need not be in the backlog.
+void backlog_review_unclaimed(struct schedule *schedule, const struct job *job,
+                              const struct backlog_row *row);
 
 #endif

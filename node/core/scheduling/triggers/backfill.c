@@ -6,9 +6,9 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
-#include "node/core/scheduling/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_kind.h"
@@ -69,8 +69,12 @@ static void settle_due(const struct backfill *backfill, bool may_claim)
                                                 .attempt = 1,
                                                 .cause = FRAME_BACKFILL,
                                                 .start_ms = schedule->self->wall_ms});
-    else
-        unclaimed_request_inquire(schedule, backfill->job, &backfill->key, backfill->request);
+    else if (!backfill->job->spec.is_per_node)
+        backlog_review_unclaimed(schedule, backfill->job,
+                                 &(struct backlog_row){.key = backfill->key,
+                                                       .stamp = backfill->request->stamp,
+                                                       .expires_ms = backfill->request->not_after_ms,
+                                                       .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
 }
 
 // Claims the request's due times that have no record, under the schedule of `key`. Returns false if that

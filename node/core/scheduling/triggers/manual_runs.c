@@ -13,11 +13,11 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/task_changes.h"
 #include "node/core/scheduling/triggers/backfill.h"
-#include "node/core/scheduling/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -174,29 +174,53 @@ static void list_request(struct schedule *schedule, struct job *job, const struc
     const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
                                      .target = jobs_target(schedule->jobs, job),
                                      .cause = row->record->id.hash};
+    const struct backlog_row due = {.kind = BACKLOG_REQUEST,
+                                    .key = key,
+                                    .stamp = request->stamp,
+                                    .expires_ms = request->not_after_ms,
+                                    .expired = REASON_CONST(NO_NODE_FOR_REQUEST)};
     if (!backlog_is_responsible(job))
         return;
     if (request->from_ms && has_begun(job, &key.cause))
         backfill_complete(schedule, job, &key.cause, request);
     else if (schedule->self->wall_ms <= request->not_after_ms + CLOSE_MS)
-        backlog_add(&schedule->backlogs, job,
-                    (struct backlog_row){.kind = BACKLOG_REQUEST,
-                                         .key = key,
-                                         .stamp = request->stamp,
-                                         .expires_ms = request->not_after_ms,
-                                         .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
-    else if (!attempts_is_known(&job->attempts, &key) && !has_begun(job, &key.cause))
-        unclaimed_request_inquire(schedule, job, &key, request);
+        backlog_add(&schedule->backlogs, job, due);
+    else if (!job->spec.is_per_node && !attempts_is_known(&job->attempts, &key) &&
+             !has_begun(job, &key.cause))
+        backlog_review_unclaimed(schedule, job, &due); // a per-node job has its run record instead
 }
 
 // Records a run request as missed if an edit keeps it from running. reconcile/unstarted_runs.c covers neither
 // a backfill that has begun, nor a request that arrives after its expiry.
 static void record_overtaken(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
-    if (has_begun(job, &row->record->id.hash))
-        backfill_record_overtaken(schedule, job, &row->record->id.hash);
-    else if (schedule->self->wall_ms > row->body.not_after_ms)
-        unclaimed_request_inquire_overtaken(schedule, job, row);
+    const struct backlog_row run = {.key = {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
+                                    .stamp = row->body.stamp,
+                                    .expired = REASON_CONST(VERSION_UNUSABLE)};
+    if (has_begun(job, &run.key.cause))
+        backfill_record_overtaken(schedule, job, &run.key.cause);
+    else if (schedule->self->wall_ms > row->body.not_after_ms && owner_is_replica(schedule->jobs, job))
+        backlog_review_unclaimed(schedule, job, &run);
+}
+
+void manual_runs_record_deleted(struct schedule *schedule, const struct table_run_request *row)
+{
+    struct ledger_occurrence run = {.incarnation = row->body.incarnation,
+                                    .trigger = OCCURRENCE_RUN_REQUEST,
+                                    .cause = row->record->id.hash};
+    recovery_request_job(&row->body, run.job);
+    const struct table_job *job = jobs_row(schedule->jobs, run.job);
+    const int64_t at_ms = stamp_wall_ms(row->body.stamp);
+    const struct inquiry_cause cause = {.at_ms = at_ms,
+                                        .since_ms = at_ms,
+                                        .status = LEDGER_CANCELLED,
+                                        .condition = INQUIRY_IF_NOWHERE,
+                                        .origin = INQUIRY_UNCLAIMED};
+    if (schedule->self->is_ready && row->body.action == RUN_REQUEST_RUN && job &&
+        job->incarnation > run.incarnation && !table_run_request_is_denied(row) &&
+        !fleet_is_worker(schedule->fleet, &schedule->self->id))
+        inquiry_open_cause(schedule->self, &run, &cause, REASON_CONST(JOB_DELETED),
+                           inquiry_stagger_ms(schedule->self, EVIDENCE_SYNC_MS));
 }
 
 // --- cancellations ---

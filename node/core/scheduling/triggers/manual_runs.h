@@ -18,6 +18,8 @@ struct table_run_request;
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row);
 // Executes the job's run requests that were waiting for an owner.
 void manual_runs_resume(struct schedule *schedule, const char *job);
+// Has the request recorded as cancelled if its job is deleted and it has no run.
+void manual_runs_record_deleted(struct schedule *schedule, const struct table_run_request *row);
 
 // Returns the event-log entry for a manual run: who requested it, the names of its variables, its arguments.
 struct reason manual_runs_describe(const struct self *self, const struct table_run_request *row);

@@ -165,6 +165,24 @@ static void late_request_of_a_deleted_job_is_cancelled(void **state)
     }
 }
 
+static void request_that_outlasts_its_job_by_days_has_a_row(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, (struct sim_job){0});
+    struct sim_node *holder = strand_request(sim), *other = sim->nodes[1 - holder->index];
+    scenario_delete(other, "work");
+    sim_node_power_cut(other);
+    sim_run(sim, HOURS(50));
+    for (size_t i = 0; i < 2; i++) {
+        sim_node_set_time_source(sim->nodes[i], true);
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(rows_with(other, REASON_JOB_DELETED) + rows_with(other, REASON_NO_NODE_FOR_REQUEST), 1);
+    assert_int_equal(scenario_starts(sim, "work"), 0);
+    scenario_end(sim);
+}
+
 static void request_that_waits_for_a_node_is_cancelled_by_a_deletion(void **state)
 {
     (void)state;
@@ -332,6 +350,7 @@ int main(void)
         cmocka_unit_test(held_task_outlasts_a_pause_during_the_drain),
         cmocka_unit_test(request_that_stays_offline_for_days_is_missed),
         cmocka_unit_test(late_request_of_a_deleted_job_is_cancelled),
+        cmocka_unit_test(request_that_outlasts_its_job_by_days_has_a_row),
         cmocka_unit_test(request_that_waits_for_a_node_is_cancelled_by_a_deletion),
         cmocka_unit_test(tasks_of_a_drained_node_start_after_the_drain),
         cmocka_unit_test(upstream_result_waits_for_a_drained_node),
