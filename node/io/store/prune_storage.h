@@ -1,5 +1,5 @@
 // prune_storage.h - pruning: deletes a job's old history, and the oldest data overall when the database is
-// too large.
+// too large. core/jobs/replication/jobs_retention.h states the rule.
 //
 // A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
 // History is therefore deleted by due time, together with all items that cover that time. The newest deleted

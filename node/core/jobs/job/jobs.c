@@ -270,38 +270,6 @@ struct quarantine_scope jobs_enter(const struct jobs *jobs, const struct job *jo
                             job->name);
 }
 
-// Applies a limit of the agent (`--keep-for`, `--keep-runs`) to what a job asks for. A limit of 0 is not set.
-static uint64_t at_most(uint64_t wanted, uint64_t limit)
-{
-    return limit && limit < wanted ? limit : wanted;
-}
-
-static struct jobs_retention history_of_deleted(const struct jobs *jobs, const struct table_job *row)
-{
-    int64_t since_ms = clock_aging_ms(jobs->self) -
-                       (int64_t)at_most(DEFINITION_KEEP_MS_DEFAULT, jobs->self->retention.keep_ms);
-    bool is_old = table_job_state_of(row) == TABLE_JOB_DELETED &&
-                  table_job_deleted_ms(row, row->incarnation - 1) < since_ms;
-    return (struct jobs_retention){.since_ms = is_old ? since_ms : 0};
-}
-
-struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name)
-{
-    if (transient_is_job(name)) // its history shows that it must not start again, and expires with it
-        return (struct jobs_retention){0};
-    const struct job *job = jobs_find(jobs, name);
-    const struct definition *definition = job ? jobs_definition(jobs, job) : NULL;
-    if (!definition)
-        return history_of_deleted(jobs, jobs_row(jobs, name));
-    uint64_t keep_ms = definition->keep_ms ? definition->keep_ms : (uint64_t)DEFINITION_KEEP_MS_DEFAULT;
-    uint32_t keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT;
-    keep_ms = at_most(keep_ms, jobs->self->retention.keep_ms);
-    keep_runs = (uint32_t)at_most(keep_runs, jobs->self->retention.keep_runs);
-    return (struct jobs_retention){.since_ms = clock_aging_ms(jobs->self) - (int64_t)keep_ms,
-                                   .keep_runs = keep_runs,
-                                   .drop_runs = keep_runs + MIN_OF(keep_runs / 4, UINT32_MAX - keep_runs)};
-}
-
 void jobs_clear_problem(struct job *job)
 {
     free(job->problem);

@@ -331,15 +331,6 @@ struct jobs {
     struct queue queue;
 };
 
-// A job's retention policy: keep the history of its newest `keep_runs` due times, but none before `since_ms`
-struct jobs_retention {
-    int64_t since_ms;
-    uint32_t keep_runs; // 0 means unlimited, which is used for deleted jobs
-    // History is deleted only beyond this many due times. It is 25% more than keep_runs, so that a replica
-    // that lacks some records can still compare its newest keep_runs due times with ours.
-    uint32_t drop_runs;
-};
-
 // A job's precomputed constraints on where it may run, for testing many nodes quickly. The struct points into
 // the job table and the authority log, so it is valid only until they change.
 struct jobs_reach {
@@ -411,9 +402,6 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
 // The two halves of JOBS_FOR_EACH, for other long loops. See table_job_cache_rewind().
 size_t jobs_decoded_count(const struct jobs *jobs);
 void jobs_rewind_decoded(const struct jobs *jobs, size_t count);
-
-// Returns the job's retention policy. A deleted job keeps all history for the default retention period.
-struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name);
 
 // Returns the `target` field for the job's occurrences on this node: this node's id if the job runs on every
 // node, otherwise zero, meaning any node.

@@ -8,7 +8,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/job/jobs.h"
-#include "node/core/jobs/replication/history_deletion.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/replication/replication.h"
 #include "proto/base/backoff.h"

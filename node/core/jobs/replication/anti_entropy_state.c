@@ -9,6 +9,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_view_cache.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger.h"
 
 #include <stdlib.h>

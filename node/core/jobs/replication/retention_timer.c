@@ -11,16 +11,9 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/owner_ranking.h"
-#include "node/core/jobs/replication/history_deletion.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/ledger/run_outcome.h"
-
-static bool is_long_deleted(const struct ledger *ledger, const struct table_job *row)
-{
-    return table_job_state_of(row) == TABLE_JOB_DELETED &&
-           table_job_deleted_ms(row, row->incarnation - 1) <
-               clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
-}
 
 // Returns true if the job's outcomes reach this node. Otherwise a claim that seems open may have ended long
 // ago.
@@ -145,7 +138,7 @@ void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources)
         MIN_OF(ledger->self->table.jobs.count / RETENTION_ROUND_MINUTES + 1, (size_t)RETENTION_COUNT_MAX);
     const struct table_job *row = *name ? jobs_row(ledger->jobs, name) : NULL;
     for (row = row ? row : advance(ledger, NULL); row && count--; row = advance(ledger, row))
-        if (is_long_deleted(ledger, row))
+        if (retention_is_long_deleted(ledger, row))
             retention_forget(ledger, name);
         else
             trim(ledger, sources, name);

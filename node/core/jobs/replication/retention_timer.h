@@ -1,11 +1,12 @@
 // retention_timer.h - history retention: prunes old runs, a few jobs at a time.
 //
-// jobs_retention() defines how much is kept and the store does the deleting. This module only cycles through
+// jobs_retention.h defines how much is kept and the store does the deleting. This module only cycles through
 // the job names, including deleted ones, a share per minute. That avoids a flash write for every run that
 // expires. With up to 2,500 jobs a cycle takes at most ten minutes.
 #ifndef NODE_CORE_JOBS_REPLICATION_RETENTION_TIMER_H
 #define NODE_CORE_JOBS_REPLICATION_RETENTION_TIMER_H
 
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "proto/base/name_validation.h"
 
 struct ledger;
@@ -15,10 +16,6 @@ enum {
     RETENTION_ROUND_MINUTES = 10,
     RETENTION_COUNT_MAX = BOUND(256, 2), // maximum number of jobs pruned per minute
 };
-
-// A deleted job's cursors and low-water mark are dropped after this long. Its history and its definition,
-// which a revocation could have brought back, have expired by then.
-#define RETENTION_DELETED_MS (70LL * 24 * 3600 * 1000)
 
 struct retention {
     char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle

@@ -29,7 +29,7 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/job/zone_agreement.h"
 #include "node/core/jobs/replication/anti_entropy.h"
-#include "node/core/jobs/replication/history_deletion.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/jobs/run/coalesce_results.h"

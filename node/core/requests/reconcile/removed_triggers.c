@@ -12,6 +12,7 @@
 #include "node/core/jobs/causes/backlog.h"
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/core/jobs/job/open_occurrences.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/run/skip_writer.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/ledger/row_accessors.h"

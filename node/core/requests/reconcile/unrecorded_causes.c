@@ -11,6 +11,7 @@
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/run/skip_writer.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"

@@ -18,6 +18,7 @@
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/job/start_time_jitter.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/fanout.h"
