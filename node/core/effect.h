@@ -115,6 +115,7 @@ struct effect_write {
     int64_t claimed_before_ms;
     bool holds_all; // for EFFECT_WRITE_RETAIN: the hold from `after_ms` on also covers successful due times
     uint32_t keep_runs;
+    int64_t wall_ms; // due times after this Unix time do not count towards `keep_runs`; 0 if all do
 };
 
 enum effect_query_kind {

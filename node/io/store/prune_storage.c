@@ -205,14 +205,19 @@ int prune_plan_write(struct database *database, const struct effect_write *write
         database, write->after_ms || write->value.size ? hold : "DELETE FROM hold WHERE job = ?1",
         SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms ? write->after_ms : INT64_MAX),
                    SQL_BYTES(write->value), SQL_NUMBER(write->holds_all)));
-    int64_t kept_ms = 0;
+    int64_t kept_ms = 0, future_count = 0;
+    if (!outcome && write->keep_runs && write->wall_ms)
+        outcome =
+            database_number(database, "SELECT COUNT(DISTINCT last) FROM item WHERE job = ?1 AND last > ?2",
+                            SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->wall_ms)), &future_count);
     if (!outcome)
         outcome = database_number(database, "SELECT MAX(last) + 1 FROM history_end WHERE job = ?1",
                                   SQL_VALUES(SQL_TEXT(write->job)), &kept_ms);
     if (!outcome)
         outcome = drop_open_claims(database, write->job,
                                    MIN_OF(write->claimed_before_ms, MAX_OF(write->before_ms, kept_ms)));
-    return outcome ? outcome : prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
+    const uint32_t keep_runs = (uint32_t)MIN_OF(write->keep_runs + future_count, (int64_t)UINT32_MAX);
+    return outcome ? outcome : prune_plan(database, write->job, write->before_ms, keep_runs, ret_task);
 }
 
 bool prune_is_done(const struct prune_task *task)

@@ -113,7 +113,8 @@ static void trim(struct ledger *ledger, struct trigger_sources *sources, const c
                                        .holds_all = job && (job->spec.fanout_kind || job->spec.is_per_node),
                                        .claimed_before_ms =
                                            job && job->row ? awaited_since_ms(ledger, job) : 0,
-                                       .keep_runs = history.drop_runs};
+                                       .keep_runs = history.drop_runs,
+                                       .wall_ms = ledger->self->wall_ms};
     if (history.since_ms || history.drop_runs)
         outbox_write(&ledger->self->outbox, &write);
 }

@@ -231,6 +231,29 @@ static void seek_stops_at_the_due_time_within_a_range_that_may_match(void **stat
     assert_int_equal(seek(RUN_FILTER_NODE, INT64_MAX).next_ms, SUPPORT_WALL_MS + 2000);
 }
 
+static void future_due_times_displace_no_past_runs(void **state)
+{
+    (void)state;
+    for (int64_t i = -5; i <= 4; i++) {
+        const struct ledger_occurrence due = support_due("a", SUPPORT_WALL_MS + i * 60000);
+        struct ledger_result result = support_result(&due, LEDGER_OK);
+        support_store_result(fixture, &result);
+    }
+    support_store_write(fixture, &(struct effect_write){.kind = EFFECT_WRITE_RETAIN,
+                                                        .job = "main/a",
+                                                        .keep_runs = 3,
+                                                        .wall_ms = SUPPORT_WALL_MS});
+    const struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 100};
+    size_t count = 10;
+    for (int round = 0; round < 1000 && count == 10; round++) { // pruning follows the write
+        struct support_rows rows;
+        support_store_query(fixture, &query, &rows);
+        count = rows.count;
+        support_rows_deinit(&rows);
+    }
+    assert_int_equal(count, 3 + 4);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -243,6 +266,7 @@ int main(void)
         TEST(a_claim_is_settled_by_a_range_that_covers_it),
         TEST(seek_stops_at_the_due_time_within_a_range_that_may_match),
         TEST(retention_never_cuts_through_a_block_of_claims),
+        TEST(future_due_times_displace_no_past_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
