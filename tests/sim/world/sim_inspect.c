@@ -148,7 +148,7 @@ size_t sim_inspect_count(const struct sim_node *node, enum sim_count what)
     case SIM_COUNT_TRANSFERS:
         return core->ledger.contents.transfers.count;
     case SIM_COUNT_WATCH_LEASES:
-        return core->answers.watch.peer_count;
+        return topics_count_readers(&core->answers, &core->self.id);
     case SIM_COUNT_QUERIES:
         return core->answers.peer_count;
     case SIM_COUNT_WINDOWED_QUERIES:

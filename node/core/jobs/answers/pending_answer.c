@@ -65,6 +65,7 @@ void answers_deinit(struct answers *answers)
     free(answers->peers);
     free(answers->client_topics.items);
     free(answers->node_topics.items);
+    free(answers->feed_topics.items);
     subscriptions_deinit(&answers->watch);
     *answers = (struct answers){0};
 }

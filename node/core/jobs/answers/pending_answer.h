@@ -317,7 +317,7 @@ struct answers {
     size_t count, capacity;
     struct answer_peer *peers; // owned
     size_t peer_count, peer_capacity;
-    struct topics_list client_topics, node_topics;
+    struct topics_list client_topics, node_topics, feed_topics;
     struct subscriptions watch;
     struct timeout peers_timer;
     timer_callback *on_continue, *check_peers; // api_continue_request() and peer_reply_check()

@@ -18,7 +18,6 @@ void subscriptions_deinit(struct subscriptions *watch)
 {
     subscriptions_clear(watch);
     free(watch->updates);
-    free(watch->peers);
     free(watch->jobs);
     free(watch->members);
     *watch = (struct subscriptions){0};
@@ -32,7 +31,7 @@ bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status 
 
 bool subscriptions_are_open(const struct subscriptions *watch)
 {
-    return watch->is_watched || watch->peer_count;
+    return watch->timers != NULL;
 }
 
 void subscriptions_drop(struct subscriptions *watch)
@@ -135,15 +134,4 @@ void subscriptions_report_drops(struct subscriptions *watch)
         add_update(watch, &(struct control_reply){.kind = CONTROL_REPLY_WATCH,
                                                   .is.watch.dropped_count = watch->local_drops});
     watch->local_drops = 0;
-}
-
-struct subscriptions_peer *subscriptions_lease(struct subscriptions *watch, const struct node_id *peer,
-                                               uint64_t until_ms)
-{
-    struct subscriptions_peer *subscriber = FIND_BY(watch->peers, watch->peer_count, id, peer);
-    if (!subscriber && watch->peer_count < SUBSCRIPTIONS_PEER_COUNT_MAX)
-        subscriber = APPEND(watch->peers, watch->peer_count, watch->peer_capacity);
-    if (subscriber)
-        *subscriber = (struct subscriptions_peer){.id = *peer, .until_ms = until_ms};
-    return subscriber;
 }

@@ -1,4 +1,4 @@
-// subscriptions.h - buffers live updates from this node for subscribers: local clients and other nodes.
+// subscriptions.h - buffers the live updates of this node's feed (topics.h).
 //
 // Without subscribers an update costs one comparison. Otherwise updates are queued until api/api_watch.c
 // sends them. They are for display only and may be dropped: they are rate-limited per second (failures get
@@ -8,7 +8,6 @@
 
 #include "node/core/fleet/state/timer_queue.h"
 #include "proto/local/control_protocol.h"
-#include "proto/peer/message.h"
 
 struct job;
 
@@ -18,20 +17,12 @@ enum {
         500, // rate limit for updates that a subscriber receives from the whole fleet
     SUBSCRIPTIONS_SIZE_MAX = 32 * 1024, // maximum bytes of queued updates; must fit in one message
     SUBSCRIPTIONS_RECORDS_PER_S = 8,    // rate limit for records sent directly instead of waiting for gossip
-    SUBSCRIPTIONS_PEER_COUNT_MAX = 64,
-    SUBSCRIPTIONS_FLUSH_MS = 20, // minimum interval between two flushes
+    SUBSCRIPTIONS_FLUSH_MS = 20,        // minimum interval between two flushes
     // Minimum interval between messages to subscribers that contain nothing but the number of dropped
     // updates.
     SUBSCRIPTIONS_DROPS_MS = 250,
     SUBSCRIPTIONS_LEASE_MS = 30 * 1000,
     SUBSCRIPTIONS_RENEW_MS = 10 * 1000,
-};
-
-struct subscriptions_peer { // another node that has subscribed
-    struct node_id id;
-    uint64_t until_ms;                             // monotonic expiry time of the subscription
-    struct node_id forwarded[MESSAGE_WATCHED_MAX]; // nodes whose updates this node passes on to the peer
-    size_t forwarded_count;
 };
 
 struct subscriptions_member { // a node's state as last sent to subscribers
@@ -41,11 +32,9 @@ struct subscriptions_member { // a node's state as last sent to subscribers
 };
 
 struct subscriptions {
-    struct timer_queue *timers;       // borrowed
-    struct timeout timer;             // runs while there are subscribers, and sends what is due
-    struct subscriptions_peer *peers; // owned
-    size_t peer_count, peer_capacity;
-    struct bytes *updates; // encoded replies; the array and its contents are owned
+    struct timer_queue *timers; // borrowed; NULL while there are no subscribers
+    struct timeout timer;       // runs while there are subscribers, and sends what is due
+    struct bytes *updates;      // encoded replies; the array and its contents are owned
     size_t update_count, update_capacity, update_size;
     // Updates queued, updates received and records sent in the current second, for the rate limits
     uint32_t queued_count, received_count, record_count;
@@ -84,10 +73,5 @@ void subscriptions_drop(struct subscriptions *watch);
 // Queues an update with the number of dropped updates, bypassing the rate limit.
 void subscriptions_report_drops(struct subscriptions *watch);
 bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);
-
-// Subscribes a peer until `until_ms`. A time in the past cancels the subscription. Returns NULL if there are
-// too many subscribers.
-struct subscriptions_peer *subscriptions_lease(struct subscriptions *watch, const struct node_id *peer,
-                                               uint64_t until_ms);
 
 #endif

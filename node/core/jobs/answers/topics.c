@@ -16,17 +16,18 @@ static struct hash topic_of_job(const char *job)
     return hash_tagged("katydid-topic-1", bytes_of_text(name));
 }
 
-static struct hash topic_of_output(const struct run_id *run)
+static struct hash topic_of_id(const uint8_t id[NODE_ID_SIZE]) // of a run's output, or of a node's feed
 {
+    static_assert((int)RUN_ID_SIZE == (int)NODE_ID_SIZE, "both ids are topics");
     struct hash topic = {0};
-    memcpy(topic.b, run->b, sizeof run->b);
+    memcpy(topic.b, id, NODE_ID_SIZE);
     return topic;
 }
 
 struct hash topics_of_query(const struct effect_query *query)
 {
     if (query->kind == EFFECT_QUERY_SEGMENTS)
-        return topic_of_output(&query->run);
+        return topic_of_id(query->run.b);
     return query->kind == EFFECT_QUERY_CAUSE ? query->cause : topic_of_job(query->job);
 }
 
@@ -35,15 +36,30 @@ static bool is_about(const struct topics_subscription *item, const struct hash *
     return hash_is_zero(topic) || hash_equal(&item->topic, topic);
 }
 
+// Drops the subscriptions that have expired, and those of `node` to `topic`. A zero topic stands for all.
+static void drop(const struct answers *answers, struct topics_list *list, const struct node_id *node,
+                 struct hash topic)
+{
+    for (size_t i = list->count; i-- > 0;)
+        if (answers->self->now_ms >= list->items[i].until_ms ||
+            (node_id_equal(&list->items[i].node, node) && is_about(&list->items[i], &topic)))
+            SORTED_REMOVE(list->items, list->count, i);
+}
+
+static void renew(const struct answers *answers, struct topics_list *list, const struct node_id *node,
+                  struct hash topic, uint64_t life_ms)
+{
+    drop(answers, list, node, topic);
+    *APPEND(list->items, list->count, list->capacity) = (struct topics_subscription){
+        .topic = topic, .node = *node, .until_ms = answers->self->now_ms + life_ms};
+}
+
 void topics_subscribe_node(struct answers *answers, const struct node_id *node, struct hash topic)
 {
     struct topics_list *list = &answers->node_topics;
-    for (size_t i = list->count; i-- > 0;)
-        if ((hash_equal(&list->items[i].topic, &topic) && node_id_equal(&list->items[i].node, node)) ||
-            (i == 0 && list->count == TOPICS_NODES_COUNT_MAX))
-            SORTED_REMOVE(list->items, list->count, i);
-    *APPEND(list->items, list->count, list->capacity) = (struct topics_subscription){
-        .topic = topic, .node = *node, .until_ms = answers->self->now_ms + TOPICS_LIFE_MS};
+    renew(answers, list, node, topic, TOPICS_LIFE_MS);
+    if (list->count > TOPICS_NODES_COUNT_MAX)
+        SORTED_REMOVE(list->items, list->count, 0);
 }
 
 void topics_subscribe(struct answers *answers, const struct answer *answer, uint64_t life_ms)
@@ -132,5 +148,45 @@ void topics_run_changed(struct answers *answers, const struct ledger_occurrence 
 
 void topics_output_changed(struct answers *answers, const struct run_id *run)
 {
-    notify(answers, topic_of_output(run));
+    notify(answers, topic_of_id(run->b));
+}
+
+bool topics_subscribe_feeds(struct answers *answers, const struct node_id *node,
+                            const struct message_watch *lease)
+{
+    drop(answers, &answers->feed_topics, node, (struct hash){0});
+    if (topics_count_readers(answers, &answers->self->id) == TOPICS_READER_COUNT_MAX)
+        return false;
+    for (size_t i = 0; i < lease->node_count; i++)
+        renew(answers, &answers->feed_topics, node, topic_of_id(lease->nodes[i].b), lease->lease_ms);
+    renew(answers, &answers->feed_topics, node, topic_of_id(answers->self->id.b), lease->lease_ms);
+    return true;
+}
+
+void topics_expire_feeds(struct answers *answers)
+{
+    drop(answers, &answers->feed_topics, &(struct node_id){0}, (struct hash){0});
+}
+
+size_t topics_count_readers(const struct answers *answers, const struct node_id *feed)
+{
+    const struct hash topic = topic_of_id(feed->b);
+    size_t count = 0;
+    for (size_t i = 0; i < answers->feed_topics.count; i++)
+        count += hash_equal(&answers->feed_topics.items[i].topic, &topic);
+    return count;
+}
+
+size_t topics_publish(struct answers *answers, const struct node_id *feed, enum message_type type,
+                      struct bytes body)
+{
+    const struct hash topic = topic_of_id(feed->b);
+    size_t failed_count = 0;
+    for (size_t i = 0; i < answers->feed_topics.count; i++) {
+        const struct topics_subscription *item = &answers->feed_topics.items[i];
+        if (hash_equal(&item->topic, &topic))
+            failed_count += links_is_congested(answers->net, &item->node) ||
+                            !links_send(answers->net, &item->node, type, body);
+    }
+    return failed_count;
 }

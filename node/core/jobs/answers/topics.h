@@ -1,22 +1,25 @@
-// topics.h - tells waiting clients when to repeat a query.
+// topics.h - who has subscribed to what, and until when.
 //
 // A query with `follow` subscribes to its topic, on this node and on each node that it asks. The next change
 // ends the subscription with one notice, as with ZooKeeper's watches. A notice carries no data, and a
 // subscription also ends by itself, so a lost or forged notice changes only the time of the next query.
+//
+// A feed is the topic of all runs of one node, for /v1/events and the page. Its notices carry the rows, and
+// leave the subscription in place, because a query of the whole fleet after each run would cost too much.
 #ifndef NODE_CORE_JOBS_ANSWERS_TOPICS_H
 #define NODE_CORE_JOBS_ANSWERS_TOPICS_H
 
-#include "proto/base/ids.h"
+#include "proto/peer/message.h"
 
 struct answer;
 struct answers;
 struct effect_query;
-struct ledger_occurrence;
 
 enum {
     TOPICS_LIFE_MS = 20 * 1000,
     TOPICS_DOUBT_MS = 500,                   // the life of a subscription that may miss a change
     TOPICS_NODES_COUNT_MAX = BOUND(1024, 2), // subscriptions of other nodes; the oldest gives way
+    TOPICS_READER_COUNT_MAX = 64,            // nodes that subscribe to feeds here
 };
 
 struct topics_subscription {
@@ -53,5 +56,15 @@ void topics_wake(struct answers *answers, const struct hash *topic, uint64_t del
 void topics_job_changed(struct answers *answers, const char *job);
 void topics_run_changed(struct answers *answers, const struct ledger_occurrence *run);
 void topics_output_changed(struct answers *answers, const struct run_id *run);
+
+// Replaces the feeds that `node` reads here by this node's own and those that `lease` names. Returns false if
+// there are too many readers.
+bool topics_subscribe_feeds(struct answers *answers, const struct node_id *node,
+                            const struct message_watch *lease);
+void topics_expire_feeds(struct answers *answers);
+size_t topics_count_readers(const struct answers *answers, const struct node_id *feed);
+// Sends a message to the readers of a node's feed. Returns how many of them could not take it.
+size_t topics_publish(struct answers *answers, const struct node_id *feed, enum message_type type,
+                      struct bytes body);
 
 #endif

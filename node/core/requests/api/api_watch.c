@@ -184,7 +184,12 @@ bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes
 {
     if (!receive(api, from, &(struct node_id){0}, body))
         return false;
-    watch_tree_forward(api, from, body);
+    // Pass the updates on to the peers that read the sender's feed here.
+    CLEANUP(buffer_deinit) struct buffer forwarded = {0};
+    buffer_add(&forwarded, from->b, sizeof from->b);
+    buffer_add(&forwarded, body.data, body.size);
+    api->answers->watch.local_drops +=
+        topics_publish(api->answers, from, MESSAGE_WATCH_FORWARDED, buffer_view(&forwarded));
     return true;
 }
 
@@ -195,14 +200,6 @@ bool api_watch_receive_forwarded(struct api *api, const struct node_id *from, st
     return !reader.failed && receive(api, (const struct node_id *)origin.data, from, reader.rest);
 }
 
-static void send_to_peers(struct api *api, enum message_type type, struct bytes body)
-{
-    const struct subscriptions *watch = &api->answers->watch;
-    for (size_t i = 0; i < watch->peer_count; i++)
-        if (!links_is_congested(api->net, &watch->peers[i].id))
-            (void)links_send(api->net, &watch->peers[i].id, type, body);
-}
-
 static void flush_updates(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
@@ -211,7 +208,7 @@ static void flush_updates(struct api *api)
     if (!watch->update_count)
         return;
     message_list_encode(watch->updates, watch->update_count, &body);
-    send_to_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
+    (void)topics_publish(api->answers, &api->self->id, MESSAGE_WATCH_EVENTS, buffer_view(&body));
     api_watch_forward(api, &(struct message_list){watch->updates, watch->update_count}, &api->self->id);
     subscriptions_clear(watch);
 }
@@ -222,10 +219,10 @@ void api_watch_record(struct api *api, struct bytes record)
 {
     struct subscriptions *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (!watch->peer_count || watch->record_count++ >= SUBSCRIPTIONS_RECORDS_PER_S)
+    if (!api->answers->feed_topics.count || watch->record_count++ >= SUBSCRIPTIONS_RECORDS_PER_S)
         return;
     message_list_encode(&record, 1, &body);
-    send_to_peers(api, MESSAGE_RECORDS, buffer_view(&body));
+    (void)topics_publish(api->answers, &api->self->id, MESSAGE_RECORDS, buffer_view(&body));
 }
 
 static void flush_jobs(struct api *api)
@@ -261,9 +258,7 @@ static uint64_t drop_report_ms(const struct subscriptions *watch)
 static void expire_subscribers(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
-    for (size_t i = watch->peer_count; i-- > 0;)
-        if (watch->peers[i].until_ms <= api->self->now_ms)
-            watch->peers[i] = watch->peers[--watch->peer_count];
+    topics_expire_feeds(api->answers);
     if (watch->is_watched && !next_client(api, &(size_t){0})) {
         watch_tree_renew(api, 0);
         watch->is_watched = false;
@@ -305,7 +300,7 @@ static void send_due(void *context, struct timeout *timer)
         watch->drops_sent_ms = now_ms;
     }
     expire_subscribers(api);
-    if (!watch->is_watched && !watch->peer_count) {
+    if (!watch->is_watched && !api->answers->feed_topics.count) {
         subscriptions_deinit(watch);
         return;
     }

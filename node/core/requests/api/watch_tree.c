@@ -18,18 +18,12 @@ static bool is_watchable(const struct api *api, const struct node_id *id)
            !fleet_is_worker(api->fleet, &api->self->id) && !is_spared(api, id);
 }
 
-static bool is_forwarded(const struct subscriptions_peer *peer, const struct node_id *origin)
-{
-    return node_id_is_among(origin, peer->forwarded, peer->forwarded_count);
-}
-
 static void send_lease(struct api *api, const struct node_id *id, struct message_watch lease)
 {
-    const struct subscriptions *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    for (size_t i = 0; !lease.lease_ms && i < watch->peer_count; i++)
-        if (is_forwarded(&watch->peers[i], id)) // another node still needs the subscription
-            lease = (struct message_watch){.lease_ms = SUBSCRIPTIONS_LEASE_MS};
+    if (!lease.lease_ms &&
+        topics_count_readers(api->answers, id)) // another node still needs the subscription
+        lease = (struct message_watch){.lease_ms = SUBSCRIPTIONS_LEASE_MS};
     message_watch_encode(&lease, &body);
     if (is_watchable(api, id))
         (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
@@ -105,29 +99,13 @@ bool watch_tree_subscribe(struct api *api, const struct node_id *from, struct by
     struct message_watch lease;
     if (message_watch_decode(body, &lease))
         return false;
-    const uint32_t lease_ms = MIN_OF(lease.lease_ms, (uint32_t)SUBSCRIPTIONS_LEASE_MS);
-    struct subscriptions_peer *peer = subscriptions_lease(watch, from, api->self->now_ms + lease_ms);
-    for (size_t i = 0; peer && lease_ms && i < lease.node_count; i++) {
+    lease.lease_ms = MIN_OF(lease.lease_ms, (uint32_t)SUBSCRIPTIONS_LEASE_MS);
+    const bool is_accepted = topics_subscribe_feeds(api->answers, from, &lease);
+    for (size_t i = 0; is_accepted && lease.lease_ms && i < lease.node_count; i++) {
         const struct node_id *id = &lease.nodes[i];
-        peer->forwarded[peer->forwarded_count++] = *id;
         // A forwarder of this node has a subscription already, which a plain one would replace.
         if (!FIND_BY(watch->members, watch->member_count, via, id))
             send_lease(api, id, (struct message_watch){.lease_ms = SUBSCRIPTIONS_LEASE_MS});
     }
     return true;
-}
-
-void watch_tree_forward(struct api *api, const struct node_id *origin, struct bytes updates)
-{
-    struct subscriptions *watch = &api->answers->watch;
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    buffer_add(&body, origin->b, sizeof origin->b);
-    buffer_add(&body, updates.data, updates.size);
-    for (size_t i = 0; i < watch->peer_count; i++) {
-        const struct subscriptions_peer *peer = &watch->peers[i];
-        if (is_forwarded(peer, origin) &&
-            (links_is_congested(api->net, &peer->id) ||
-             !links_send(api->net, &peer->id, MESSAGE_WATCH_FORWARDED, buffer_view(&body))))
-            watch->local_drops++;
-    }
 }

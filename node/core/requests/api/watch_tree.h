@@ -25,7 +25,5 @@ void watch_tree_renew_node(struct api *api,
 bool watch_tree_expects(const struct api *api, const struct node_id *origin, const struct node_id *via);
 // Handles MESSAGE_WATCH. Returns false if it is malformed.
 bool watch_tree_subscribe(struct api *api, const struct node_id *from, struct bytes body);
-// Passes the body of a node's MESSAGE_WATCH_EVENTS on to the peers that have asked for it.
-void watch_tree_forward(struct api *api, const struct node_id *origin, struct bytes updates);
 
 #endif

@@ -99,7 +99,9 @@ static void records_are_pushed_to_watchers_up_to_a_limit(void **state)
 {
     (void)state;
     const struct node_id other = support_core_add_peer(core, SUPPORT_NODE + 1, NULL);
-    subscriptions_lease(&core->answers.watch, &other, core->self.now_ms + SUBSCRIPTIONS_LEASE_MS);
+    const struct node_id feeds[] = {core->self.id, core->self.id}; // a feed that is named again is sent once
+    assert_true(topics_subscribe_feeds(
+        &core->answers, &other, &(struct message_watch){SUBSCRIPTIONS_LEASE_MS, feeds, COUNT_OF(feeds)}));
     api_watch_start_timer(&core->api);
     for (int i = 0; i < 2 * SUBSCRIPTIONS_RECORDS_PER_S; i++) {
         struct definition definition = support_definition((char[]){(char)('a' + i), 0});
