@@ -154,7 +154,8 @@ void api_batches(struct api *api, uint64_t client, const struct control_request 
 void api_batches_done(struct api *api, struct answer *answer); // tallies or a chunk's records have arrived
 void api_batches_add_tally(struct api *api, const struct answer *answer, const struct control_chunk *tally);
 // Fills in `failed_batches` of a status request, and then continues that in the stage ANSWER_FOLDING.
-void api_batches_find_failed(struct api *api, struct answer *status);
+// Returns false, and does neither, if there are no batches.
+bool api_batches_find_failed(struct api *api, struct answer *status);
 
 // api_counts.c
 void api_counts_listed(struct api *api, struct answer *answer,

@@ -462,16 +462,22 @@ static void reply_chunks(struct api *api, struct answer *answer)
     answer_finish_anyway(api->answers, answer);
 }
 
-void api_batches_find_failed(struct api *api, struct answer *status)
+bool api_batches_find_failed(struct api *api, struct answer *status)
 {
     const struct control_request request = {.kind = CONTROL_BATCHES, .job = "", .run = ""};
+    struct batch_listing *listing = new_listing(api, &request);
+    if (!listing->count) {
+        free(listing);
+        return false;
+    }
     struct answer *answer = answer_new(api->answers, status->client, &request);
-    answer->batches = new_listing(api, &request);
+    answer->batches = listing;
     answer->parent = status;
     status->stage = ANSWER_FOLDING;
     for (size_t i = 0; i < status->unreachable_count; i++) // these are not asked for tallies
         answer_unreachable(answer, status->unreachable[i]);
     query_next(api, answer);
+    return true;
 }
 
 void api_batches(struct api *api, uint64_t client, const struct control_request *request)

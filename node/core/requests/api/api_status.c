@@ -180,21 +180,11 @@ static void reply_status(struct api *api, struct answer *answer)
     answer_finish(api->answers, answer, problems.count ? 1 : 0);
 }
 
-static bool has_batches(const struct jobs *jobs)
-{
-    for (size_t i = 0; i < jobs->count; i = jobs_skip_quiet(jobs, i + 1))
-        if (chunk_tally_applies(jobs->items[i]))
-            return true;
-    return false;
-}
-
 void api_status_done(struct api *api, struct answer *answer)
 {
     if (answer->stage == ANSWER_FOLDING || answer->local || answer->without_jobs || answer->is_own_only ||
-        !has_batches(api->jobs))
+        !api_batches_find_failed(api, answer))
         reply_status(api, answer);
-    else
-        api_batches_find_failed(api, answer);
 }
 
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node)
