@@ -59,6 +59,25 @@ bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at)
     return low < sorted->count && sorted->compare(elements + low * sorted->size, key) == 0;
 }
 
+void *sorted_lookup(const struct sorted *sorted, const void *key)
+{
+    size_t at;
+    return sorted_find(sorted, key, &at) ? (char *)(uintptr_t)sorted->elements + at * sorted->size : NULL;
+}
+
+void *sorted_get_node(void *address_of_array, size_t *count, size_t *capacity, size_t size, const void *node)
+{
+    char *array;
+    size_t at;
+    memcpy(&array, address_of_array, sizeof array);
+    if (sorted_find(&(struct sorted){array, *count, size, sorted_by_node}, node, &at))
+        return array + at * size;
+    array = base_grow(array, capacity, *count + 1, size);
+    memcpy(address_of_array, &array, sizeof array);
+    sorted_open(array, (*count)++, at, size);
+    return memcpy(array + at * size, node, NODE_ID_SIZE);
+}
+
 void sorted_open(void *array, size_t count, size_t at, size_t size)
 {
     assert(at <= count);

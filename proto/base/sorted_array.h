@@ -31,6 +31,14 @@ sorted_compare sorted_pointers_by_text;
 // Returns true if an element matches `key`. *ret_at is its index, or else the insertion point.
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at);
 
+void *sorted_lookup(const struct sorted *sorted, const void *key); // the element that matches `key`, or NULL
+
+// Returns the element of an array in the order of sorted_by_node() that has the id `node`. If there is none,
+// inserts one that is otherwise zero; the array may then move.
+#define SORTED_GET_NODE(array, count, capacity, node)                                                        \
+    sorted_get_node(&(array), &(count), &(capacity), sizeof *(array), node)
+void *sorted_get_node(void *address_of_array, size_t *count, size_t *capacity, size_t size, const void *node);
+
 // Shifts the elements from `at` up by one and zeroes the gap. The array must have spare capacity.
 void sorted_open(void *array, size_t count, size_t at, size_t size);
 

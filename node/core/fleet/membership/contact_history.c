@@ -25,18 +25,12 @@ void contact_history_deinit(struct contact_history *history)
 
 static struct contact_peer *find_peer(const struct contact_history *history, const struct node_id *id)
 {
-    size_t at;
-    return sorted_find(SORTED(history->peers, history->count, sorted_by_node), id, &at) ? &history->peers[at]
-                                                                                        : NULL;
+    return sorted_lookup(SORTED(history->peers, history->count, sorted_by_node), id);
 }
 
 static struct contact_peer *get_peer(struct contact_history *history, const struct node_id *id)
 {
-    size_t at;
-    if (!sorted_find(SORTED(history->peers, history->count, sorted_by_node), id, &at))
-        *SORTED_INSERT(history->peers, history->count, history->capacity, at) =
-            (struct contact_peer){.id = *id};
-    return &history->peers[at];
+    return SORTED_GET_NODE(history->peers, history->count, history->capacity, id);
 }
 
 // Stores the time of the last contact with the peer, or deletes it if `wall_ms` is 0.

@@ -8,11 +8,7 @@
 struct worker_refusal *worker_refusals_get(struct fleet *fleet, const struct node_id *worker)
 {
     struct worker_refusals *list = &fleet->refusals;
-    size_t at;
-    if (!sorted_find(SORTED(list->items, list->count, sorted_by_node), worker, &at))
-        *SORTED_INSERT(list->items, list->count, list->capacity, at) =
-            (struct worker_refusal){.node = *worker};
-    return &list->items[at];
+    return SORTED_GET_NODE(list->items, list->count, list->capacity, worker);
 }
 
 void worker_refuse(struct fleet *fleet, const struct node_id *worker, enum worker_traffic traffic,

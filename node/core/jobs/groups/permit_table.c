@@ -16,9 +16,7 @@ void permit_table_deinit(struct permit_table *table)
 
 struct permit_table_row *permit_table_find(const struct permit_table *table, const struct node_id *node)
 {
-    size_t at;
-    return sorted_find(SORTED(table->rows, table->count, sorted_by_node), node, &at) ? &table->rows[at]
-                                                                                     : NULL;
+    return sorted_lookup(SORTED(table->rows, table->count, sorted_by_node), node);
 }
 
 void permit_table_set_members(struct permit_table *table, const struct node_id *ids, size_t count)

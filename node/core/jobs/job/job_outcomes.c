@@ -370,21 +370,14 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node)
 {
-    size_t at;
     const struct job_outcomes *all = outcomes_of(job);
-    return sorted_find(SORTED(all->nodes, all->node_count, sorted_by_node), node, &at) ? &all->nodes[at]
-                                                                                       : NULL;
+    return sorted_lookup(SORTED(all->nodes, all->node_count, sorted_by_node), node);
 }
 
 static struct job_node_outcomes *get_node(struct job *job, const struct node_id *node)
 {
     struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
-    size_t at;
-    if (!sorted_find(SORTED(outcomes->nodes, outcomes->node_count, sorted_by_node), node, &at))
-        *SORTED_INSERT(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, at) =
-            (struct job_node_outcomes){.node = *node};
-    assert(outcomes->nodes);
-    return &outcomes->nodes[at];
+    return SORTED_GET_NODE(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, node);
 }
 
 void outcomes_set_recalled(struct job *job, const struct node_id *node)

@@ -87,10 +87,9 @@ static struct outlier_record *find_record(const struct jobs *jobs, const struct 
 
 static struct outlier_node *find_failing(const struct outlier_record *record, const struct node_id *id)
 {
-    size_t at;
-    if (!record || !sorted_find(SORTED(record->nodes, record->count, sorted_by_node), id, &at))
-        return NULL;
-    return record->nodes[at].is_failing ? &record->nodes[at] : NULL;
+    struct outlier_node *node =
+        record ? sorted_lookup(SORTED(record->nodes, record->count, sorted_by_node), id) : NULL;
+    return node && node->is_failing ? node : NULL;
 }
 
 void outliers_deinit(struct outliers *outliers)
@@ -218,15 +217,6 @@ static struct outlier_record *add_record(struct jobs *jobs, const struct job *jo
     return record;
 }
 
-static struct outlier_node *get_node(struct outlier_record *record, const struct node_id *id)
-{
-    size_t at;
-    if (!sorted_find(SORTED(record->nodes, record->count, sorted_by_node), id, &at))
-        *SORTED_INSERT(record->nodes, record->count, record->capacity, at) = (struct outlier_node){.id = *id};
-    assert(record->nodes);
-    return &record->nodes[at];
-}
-
 void outliers_add_result(struct jobs *jobs, const struct job *job, const struct ledger_result *result,
                          const struct node_id *node)
 {
@@ -238,7 +228,7 @@ void outliers_add_result(struct jobs *jobs, const struct job *job, const struct 
         record = add_record(jobs, job);
     if (!record || status == LEDGER_OPEN)
         return;
-    struct outlier_node *entry = get_node(record, node);
+    struct outlier_node *entry = SORTED_GET_NODE(record->nodes, record->count, record->capacity, node);
     if (run_id_equal(&entry->run, &result->run) ||
         (ended_ms < entry->ended_ms && entry->ended_ms <= jobs->self->wall_ms + AHEAD_MS))
         return;

@@ -162,9 +162,7 @@ static int compare_view_node(const void *element, const void *id)
 
 const struct owner_view_node *owner_view_find(const struct owner_view *view, const struct node_id *id)
 {
-    size_t at;
-    return sorted_find(SORTED(view->nodes, view->count, compare_view_node), id, &at) ? &view->nodes[at]
-                                                                                     : NULL;
+    return sorted_lookup(SORTED(view->nodes, view->count, compare_view_node), id);
 }
 
 static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry)

@@ -357,25 +357,19 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
     return true;
 }
 
-static bool find_sender(const struct replication *state, const struct node_id *id, size_t *ret_at)
-{
-    return sorted_find(SORTED(state->senders, state->sender_count, sorted_by_node), id, ret_at);
-}
-
 bool replication_has_capacity(const struct replication *state, const struct node_id *from)
 {
-    size_t at;
-    return !find_sender(state, from, &at) || (state->senders[at].count < REPLICATION_UNSETTLED_COUNT_MAX &&
-                                              state->senders[at].size < REPLICATION_UNSETTLED_SIZE_MAX);
+    const struct replication_sender *sender =
+        sorted_lookup(SORTED(state->senders, state->sender_count, sorted_by_node), from);
+    return !sender ||
+           (sender->count < REPLICATION_UNSETTLED_COUNT_MAX && sender->size < REPLICATION_UNSETTLED_SIZE_MAX);
 }
 
 void replication_add_receipt(struct replication *state, const struct node_id *from,
                              const struct replication_receipt *receipt)
 {
-    size_t at;
-    if (!find_sender(state, from, &at))
-        SORTED_INSERT(state->senders, state->sender_count, state->sender_capacity, at)->id = *from;
-    struct replication_sender *sender = &state->senders[at];
+    struct replication_sender *sender =
+        SORTED_GET_NODE(state->senders, state->sender_count, state->sender_capacity, from);
     *APPEND(sender->receipts, sender->count, sender->capacity) = *receipt;
     sender->size += receipt->size;
 }

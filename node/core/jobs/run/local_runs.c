@@ -34,10 +34,12 @@ void runs_deinit(struct runs *runs)
     *runs = (struct runs){0};
 }
 
+// Compares pointers to structs that begin with a run id.
 static int compare(const void *element, const void *id)
 {
-    struct run *const *run = element;
-    return id_compare(&(*run)->id, id, sizeof(struct run_id));
+    const void *item;
+    memcpy(&item, element, sizeof item);
+    return id_compare(item, id, RUN_ID_SIZE);
 }
 
 static bool find(const struct runs *runs, const struct run_id *id, size_t *ret_at)
@@ -51,15 +53,9 @@ struct run *runs_find(const struct runs *runs, const struct run_id *id)
     return find(runs, id, &at) ? runs->items[at] : NULL;
 }
 
-static int compare_end(const void *element, const void *id)
-{
-    struct run_end *const *end = element;
-    return id_compare(&(*end)->id, id, sizeof(struct run_id));
-}
-
 static bool find_end(const struct runs *runs, const struct run_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(runs->finished, runs->finished_count, compare_end), id, ret_at);
+    return sorted_find(SORTED(runs->finished, runs->finished_count, compare), id, ret_at);
 }
 
 bool runs_has(const struct runs *runs, const struct run_id *id)

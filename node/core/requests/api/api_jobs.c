@@ -298,11 +298,6 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
         api_query_latest(api, answer_new(api->answers, client, request));
 }
 
-static int compare_streams(const void *left, const void *right)
-{
-    return strcmp(((const struct answer_stream *)left)->node, ((const struct answer_stream *)right)->node);
-}
-
 void api_job_add_stream(struct api *api, struct answer *answer, const struct node_id *node,
                         const struct stream_activity *activity)
 {
@@ -313,7 +308,7 @@ void api_job_add_stream(struct api *api, struct answer *answer, const struct nod
         answer->stream_count == CONTROL_STREAM_COUNT_MAX)
         return;
     snprintf(stream.node, sizeof stream.node, "%s", fleet_node_name(api->fleet, node));
-    if (!sorted_find(SORTED(answer->streams, answer->stream_count, compare_streams), &stream, &at))
+    if (!sorted_find(SORTED(answer->streams, answer->stream_count, sorted_by_text), stream.node, &at))
         *SORTED_INSERT(answer->streams, answer->stream_count, answer->stream_capacity, at) = stream;
 }
 

@@ -69,17 +69,6 @@ static uint64_t fingerprint_of(const struct api *api, const struct directory_nod
     return short_hash(key, bytes_of(facts, sizeof facts));
 }
 
-static bool has_changed(struct subscriptions *watch, const struct node_id *id, uint64_t fingerprint)
-{
-    size_t at;
-    if (!sorted_find(SORTED(watch->members, watch->member_count, sorted_by_node), id, &at))
-        SORTED_INSERT(watch->members, watch->member_count, watch->member_capacity, at)->id = *id;
-    else if (watch->members[at].fingerprint == fingerprint)
-        return false;
-    watch->members[at].fingerprint = fingerprint;
-    return true;
-}
-
 static uint64_t count_changes(const struct api *api)
 {
     return gossip_members(api->fleet->gossip)->change_count + api->self->directory.generation;
@@ -89,10 +78,15 @@ static uint64_t count_changes(const struct api *api)
 // that node's runs, because the node loses the subscription if it restarts.
 static void report_members(struct api *api, bool is_first)
 {
-    api->answers->watch.member_changes = count_changes(api);
+    struct subscriptions *watch = &api->answers->watch;
+    watch->member_changes = count_changes(api);
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         size_t at = 0;
-        if (!has_changed(&api->answers->watch, &node->id, fingerprint_of(api, node)) || is_first)
+        struct subscriptions_member *member =
+            SORTED_GET_NODE(watch->members, watch->member_count, watch->member_capacity, &node->id);
+        const uint64_t before = member->fingerprint;
+        member->fingerprint = fingerprint_of(api, node);
+        if (member->fingerprint == before || is_first)
             continue;
         for (uint64_t client; (client = next_client(api, &at));)
             api_member_reply(api, client, node);

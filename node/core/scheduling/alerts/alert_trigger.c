@@ -50,17 +50,12 @@ struct scan {
 
 static struct subject *find_subject(const struct scan *scan, const struct node_id *id)
 {
-    size_t at;
-    return sorted_find(SORTED(scan->subjects, scan->count, sorted_by_node), id, &at) ? &scan->subjects[at]
-                                                                                     : NULL;
+    return sorted_lookup(SORTED(scan->subjects, scan->count, sorted_by_node), id);
 }
 
 static struct subject *get_subject(struct scan *scan, const struct node_id *id)
 {
-    size_t at;
-    if (!sorted_find(SORTED(scan->subjects, scan->count, sorted_by_node), id, &at))
-        SORTED_INSERT(scan->subjects, scan->count, scan->capacity, at)->state.subject = *id;
-    return &scan->subjects[at];
+    return SORTED_GET_NODE(scan->subjects, scan->count, scan->capacity, id);
 }
 
 // Returns the alert channel's trigger.
