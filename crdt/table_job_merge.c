@@ -255,6 +255,11 @@ void table_job_free(struct table_job *job)
     free(job);
 }
 
+void table_job_get_name(const struct table_job *job, char out[NAME_JOB_SIZE])
+{
+    name_join_job(job->names, job->names + job->name_offset, out);
+}
+
 struct table_job_key table_job_get_key(const struct table_job *job)
 {
     return (struct table_job_key){job->names, job->names + job->name_offset, job->is_secret};

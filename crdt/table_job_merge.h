@@ -67,6 +67,7 @@ struct table_job_key {
 struct table_job *table_job_new(const struct table_job_key *key);
 void table_job_free(struct table_job *job); // also frees the job's records
 struct table_job_key table_job_get_key(const struct table_job *job);
+void table_job_get_name(const struct table_job *job, char out[NAME_JOB_SIZE]); // "namespace/name"
 // Orders jobs before secrets, and each by namespace, then name.
 int table_job_compare(const struct tree_node *node, const void *key);
 

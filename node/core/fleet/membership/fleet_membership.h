@@ -125,6 +125,8 @@ bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint3
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
 // Returns the features that the node last announced, or NULL if it has announced nothing yet.
 const struct features *fleet_features(const struct fleet *fleet, const struct node_id *id);
+// Returns true if the node has announced its features, and this one is not among them.
+bool fleet_lacks_feature(const struct fleet *fleet, const struct node_id *id, const char *feature);
 // Returns the node's free run slots. Exact for this node; for a peer it is a hint from its last ping.
 uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
 // Returns a peer's generation, which increases each time its agent starts, or 0 if unknown

@@ -14,6 +14,12 @@
 
 #include <string.h>
 
+bool fleet_lacks_feature(const struct fleet *fleet, const struct node_id *id, const char *feature)
+{
+    const struct features *features = fleet_features(fleet, id);
+    return features && !features_has(features, feature);
+}
+
 bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id)
 {
     const struct directory_node *node = directory_find(&fleet->self->directory, id);

@@ -7,13 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-uint64_t clock_store(struct self *self, const char *key, int64_t value_ms)
-{
-    uint8_t value[sizeof value_ms];
-    bytes_store((uint64_t)value_ms, value, sizeof value);
-    return outbox_write_meta(&self->outbox, key, bytes_of(value, sizeof value));
-}
-
 void clock_load(struct self *self, const char *key, struct bytes value)
 {
     struct reader reader = reader_of(value);

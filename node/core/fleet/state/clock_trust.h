@@ -121,9 +121,6 @@ struct clock {
 enum { CLOCK_HORIZON_MS = 62000 };
 
 void clock_load(struct self *self, const char *key, struct bytes value); // restores a "clock/..." meta row
-// Stores a time under `key` ("clock/...") in the database's meta table. Returns the sequence number (ticket)
-// of the write.
-uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
 
 bool clock_is_trusted(const struct self *self);
 // True once the peers have been asked about our clock, after the start and after each step

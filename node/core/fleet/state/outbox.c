@@ -107,6 +107,13 @@ uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes 
     return outbox_write(outbox, &write);
 }
 
+uint64_t outbox_write_number(struct outbox *outbox, const char *key, uint64_t number)
+{
+    uint8_t value[sizeof number];
+    bytes_store(number, value, sizeof value);
+    return outbox_write_meta(outbox, key, bytes_of(value, sizeof value));
+}
+
 void outbox_query(struct outbox *outbox, const struct effect_query *query)
 {
     struct outbox_entry *entry = append(outbox, EFFECT_QUERY);

@@ -26,6 +26,7 @@ bool outbox_next(struct outbox *outbox, struct effect *ret_effect);
 uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write);
 // Queues a mandatory write to the meta table and returns its ticket. An empty value deletes the key.
 uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value);
+uint64_t outbox_write_number(struct outbox *outbox, const char *key, uint64_t number); // the same for a u64
 // Queues a disk query. The caller must give it an id from query_id_new(). The events that deliver the
 // resulting rows carry that id.
 void outbox_query(struct outbox *outbox, const struct effect_query *query);

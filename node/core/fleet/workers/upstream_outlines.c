@@ -13,8 +13,7 @@ static struct table_job *next_match(const struct table *table, const char *patte
                    ? table_find_job(table, namespace_name, name)
                    : NULL;
     while ((row = table_next_job(table, row))) {
-        const struct table_job_key key = table_job_get_key(row);
-        name_join_job(key.namespace_name, key.name, job);
+        table_job_get_name(row, job);
         if (name_glob(pattern, job) && !transient_is_job(job))
             break;
     }

@@ -169,9 +169,8 @@ uint64_t views_generation(const struct self *self)
 static const struct table_run_request *next_request(struct worker_views *views, const struct table_job *row,
                                                     const struct table_run_request *last)
 {
-    const struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_SIZE];
-    name_join_job(key.namespace_name, key.name, name);
+    table_job_get_name(row, name);
     views->effort += 1 + (last ? last->body.target_count / 8 : 0);
     for (size_t i = last && last->body.action != ACTIONS[0]; i < COUNT_OF(ACTIONS); i++)
         while ((last = table_next_request_of(&views->self->table, name, ACTIONS[i], last)))

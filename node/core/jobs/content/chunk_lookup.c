@@ -126,13 +126,11 @@ static bool ask(struct contents *contents, struct chunk_lookup *lookup, const st
                 bool spares_metered)
 {
     const struct fleet *fleet = contents->jobs->fleet;
-    const struct features *features = fleet_features(fleet, node);
     if (!directory_find(&contents->self->directory, node) || node_id_equal(node, &contents->self->id) ||
         lookup->asked_count == CHUNK_ASKED_COUNT_MAX ||
         node_id_is_among(node, lookup->asked, lookup->asked_count))
         return false;
-    if (fleet_state_of(fleet, node) == FLEET_LEFT ||
-        (features && !features_has(features, FEATURES_DELIVERIES)) ||
+    if (fleet_state_of(fleet, node) == FLEET_LEFT || fleet_lacks_feature(fleet, node, FEATURES_DELIVERIES) ||
         !worker_may_be_asked(contents->jobs, node, MESSAGE_CHUNK_WANT, lookup->request->job))
         return false;
     if (spares_metered && fleet_profile(fleet, node) == PROFILE_METERED)

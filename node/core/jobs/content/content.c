@@ -235,9 +235,8 @@ static void on_first(struct contents *contents, struct chunk_lookup *lookup, str
 static uint64_t start(struct contents *contents, struct content_transfer wanted)
 {
     struct content_transfers *all = &contents->transfers;
-    struct content_transfer *transfer = base_alloc(1, sizeof *transfer);
+    struct content_transfer *transfer = base_copy(&wanted, sizeof wanted);
     struct content_request *request = &transfer->request;
-    *transfer = wanted;
     snprintf(transfer->job, sizeof transfer->job, "%s", wanted.request.job);
     request->job = transfer->job;
     request->is_payload = hash_is_zero(&request->whole);

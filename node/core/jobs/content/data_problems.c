@@ -36,9 +36,7 @@ static void announce(void *context, struct timeout *timer)
 
 void data_problems_set(struct contents *contents, enum data_problem kind, const char *job, uint64_t until_ms)
 {
-    if (!contents->problems)
-        contents->problems = base_alloc(1, sizeof *contents->problems);
-    snprintf(contents->problems->kinds[kind].job, NAME_JOB_SIZE, "%s", job);
+    snprintf(ON_DEMAND(contents->problems)->kinds[kind].job, NAME_JOB_SIZE, "%s", job);
     contents->problems->kinds[kind].until_ms = until_ms;
     announce(contents, &contents->problems->timer);
 }

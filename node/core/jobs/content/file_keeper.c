@@ -411,12 +411,9 @@ void keeper_add(struct contents *contents, struct bytes job)
     struct kept_job kept = {0};
     size_t at;
     snprintf(kept.name, sizeof kept.name, "%.*s", (int)job.size, (const char *)job.data);
-    if (!contents->keeper)
-        contents->keeper = base_alloc(1, sizeof *contents->keeper);
-    struct keeper *keeper = contents->keeper;
+    struct keeper *keeper = ON_DEMAND(contents->keeper);
     if (!find(keeper, kept.name, &at))
-        *SORTED_INSERT(keeper->jobs, keeper->count, keeper->capacity, at) =
-            memcpy(base_alloc(1, sizeof kept), &kept, sizeof kept);
+        *SORTED_INSERT(keeper->jobs, keeper->count, keeper->capacity, at) = base_copy(&kept, sizeof kept);
     keeper_review(contents, kept.name);
 }
 

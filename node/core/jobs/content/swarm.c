@@ -105,10 +105,9 @@ static struct picker_partner *find_partner(const struct swarm *swarm, const stru
 static struct picker_partner *add_partner(struct swarm *swarm, const struct node_id *node)
 {
     const struct jobs *jobs = swarm->contents->jobs;
-    const struct features *features = fleet_features(jobs->fleet, node);
     struct picker *picker = &swarm->picker;
     if (node_id_equal(node, &jobs->self->id) || !directory_find(&jobs->self->directory, node) ||
-        fleet_is_offline(jobs->fleet, node) || (features && !features_has(features, FEATURES_FILES)))
+        fleet_is_offline(jobs->fleet, node) || fleet_lacks_feature(jobs->fleet, node, FEATURES_FILES))
         return NULL;
     if (!links_may_send(swarm->contents->net, node, MESSAGE_CHUNK_MAP) ||
         !worker_may_be_asked(jobs, node, MESSAGE_CHUNK_MAP, swarm->job))

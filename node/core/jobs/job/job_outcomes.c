@@ -253,9 +253,7 @@ static bool is_same_run(const struct job_run_status *a, const struct job_run_sta
 
 static void keep_latest(struct job_run_status **latest, const struct job_run_status *record)
 {
-    if (!*latest)
-        *latest = base_alloc(1, sizeof **latest);
-    if (record->due_ms >= (*latest)->due_ms)
+    if (record->due_ms >= ON_DEMAND(*latest)->due_ms)
         **latest = *record;
 }
 

@@ -18,10 +18,7 @@ enum {
 
 struct live_runs *live_runs_get(struct job *job)
 {
-    if (!job->live) {
-        OWN(job, live) = base_alloc(1, sizeof *job->live);
-        job->live->job = job;
-    }
+    ON_DEMAND(OWN(job, live))->job = job;
     return job->live;
 }
 

@@ -22,9 +22,7 @@ static const struct backoff REVIEW = {REVIEW_MS_MIN, REVIEW_MS_MAX};
 
 static struct open_occurrences *get_list(struct job *job)
 {
-    if (!job->open)
-        OWN(job, open) = base_alloc(1, sizeof *job->open);
-    return job->open;
+    return ON_DEMAND(OWN(job, open));
 }
 
 bool open_is_range(const struct open_item *item)

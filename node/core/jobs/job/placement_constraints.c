@@ -35,10 +35,7 @@ static uint32_t quarantine_tag(const struct hash *definition)
 
 bool jobs_is_quarantined_by(const struct job *job, const struct features *features)
 {
-    for (size_t i = 0; features && i < COUNT_OF(features->tags) && features->tags[i]; i++)
-        if (features->tags[i] == quarantine_tag(&job->spec.definition_id))
-            return true;
-    return false;
+    return features && features_has_tag(features, quarantine_tag(&job->spec.definition_id));
 }
 
 void jobs_announce_quarantine(struct jobs *jobs, const struct hash *definition)

@@ -138,8 +138,7 @@ int64_t services_revised_ms(const struct jobs *jobs, const struct job *job)
 
 bool services_node_reports(const struct jobs *jobs, const struct node_id *node)
 {
-    const struct features *features = fleet_features(jobs->fleet, node);
-    return !features || features_has(features, FEATURES_LIVE_RUNS);
+    return !fleet_lacks_feature(jobs->fleet, node, FEATURES_LIVE_RUNS);
 }
 
 bool services_newest_wins(const struct jobs *jobs, const struct job *job)

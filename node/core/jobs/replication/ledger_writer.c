@@ -133,8 +133,9 @@ void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const st
     outcomes_add_skip(jobs, job, skip);
 }
 
-void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
+void ledger_writer_cursor(struct ledger *ledger, const struct job *job, uint16_t trigger, int64_t decided_ms)
 {
-    assert(incarnation_exists(cursor->incarnation)); // peers reject any other cursor
-    *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
+    assert(incarnation_exists(job->incarnation)); // peers reject any other cursor
+    *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) =
+        jobs_cursor(ledger->jobs, job, trigger, decided_ms);
 }

@@ -36,6 +36,6 @@ void ledger_writer_apply_result(struct jobs *jobs, struct job *job, const struct
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
 void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip);
 void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip);
-void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor);
+void ledger_writer_cursor(struct ledger *ledger, const struct job *job, uint16_t trigger, int64_t decided_ms);
 
 #endif

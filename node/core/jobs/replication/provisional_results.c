@@ -89,9 +89,8 @@ void provisional_recheck(struct ledger *ledger)
 void provisional_add(struct ledger *ledger, const struct event_row *row)
 {
     struct provisional *provisional = &ledger->provisional;
-    for (size_t i = 0; i < provisional->count; i++)
-        if (hash_equal(&provisional->items[i].id, &row->record))
-            return;
+    if (FIND_BY(provisional->items, provisional->count, id, &row->record))
+        return;
     if (provisional->count == PROVISIONAL_COUNT_MAX)
         write_item(ledger, 0);
     struct provisional_item *item = APPEND(provisional->items, provisional->count, provisional->capacity);

@@ -125,10 +125,8 @@ static const struct table_job *advance(struct ledger *ledger, const struct table
 {
     const struct table_job *row = table_next_job(&ledger->self->table, last);
     ledger->retention.next[0] = 0;
-    if (row) {
-        const struct table_job_key key = table_job_get_key(row);
-        name_join_job(key.namespace_name, key.name, ledger->retention.next);
-    }
+    if (row)
+        table_job_get_name(row, ledger->retention.next);
     return row;
 }
 

@@ -135,8 +135,7 @@ static const char *find_old_replica(const struct runs *runs, const struct log *l
     struct owner_rank rank = {0};
     (void)replication_find_replicas(runs->ledger, log->job, &rank);
     for (size_t i = 0; i < rank.count; i++) {
-        const struct features *features = fleet_features(runs->jobs->fleet, &rank.nodes[i]);
-        if (features && !features_has(features, FEATURES_OUTPUT_WINDOW))
+        if (fleet_lacks_feature(runs->jobs->fleet, &rank.nodes[i], FEATURES_OUTPUT_WINDOW))
             return fleet_node_name(runs->jobs->fleet, &rank.nodes[i]);
     }
     return NULL;

@@ -126,7 +126,7 @@ static void assign_more(struct api *api, struct answer *answer)
     const bool may_continue = (row || !answer->searched[0]) && run_counter_has_time(api, answer);
     size_t count = 0;
     while (may_continue && count < COUNT_OF(jobs) && (row = next_counted(api, row))) {
-        name_join_job(row->names, row->names + row->name_offset, answer->searched);
+        table_job_get_name(row, answer->searched);
         jobs[count++] = arena_text(&arena, bytes_of_text(answer->searched));
     }
     if (!count || !api_counts_ask(api, answer, jobs, count))

@@ -43,14 +43,12 @@ static void set_drained(struct api *api, bool drained)
 void api_drain_follow_directory(struct api *api)
 {
     const struct directory_node *node = directory_find(&api->self->directory, &api->self->id);
-    uint8_t applied[sizeof(uint64_t)];
     const uint64_t request = node ? node->serial >> NODE_RECORD_DRAIN_SHIFT : 0;
     if (!node || request == api->self->drain_request)
         return;
     set_drained(api, request % 2);
     api->self->drain_request = request;
-    bytes_store(request, applied, sizeof applied);
-    outbox_write_meta(&api->self->outbox, API_DRAIN_META, bytes_of(applied, sizeof applied));
+    outbox_write_number(&api->self->outbox, API_DRAIN_META, request);
 }
 
 // Returns true if this node, which is being drained, still owns a job that another node will take over.

@@ -145,8 +145,7 @@ static const char *refuse_ineffective(const struct api *api, struct bytes record
         return "repeating one-off work needs the permissions `define` and `trigger` for its user and nodes";
     for (const struct directory_node *node = NULL;
          intent.feature && (node = directory_next(&api->self->directory, node));) {
-        const struct features *features = fleet_features(api->fleet, &node->id);
-        if (!features || features_has(features, intent.feature) || node->is_revoked ||
+        if (!fleet_lacks_feature(api->fleet, &node->id, intent.feature) || node->is_revoked ||
             fleet_state_of(api->fleet, &node->id) == FLEET_LEFT)
             continue;
         if (jobs_may_own(api->jobs, job, &node->id) || jobs_runs_on(api->jobs, job, &node->id)) {

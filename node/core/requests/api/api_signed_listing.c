@@ -63,10 +63,9 @@ static void reply_outlines(struct api *api, uint64_t client, const struct node_i
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));) {
         const struct node_id by = job->active ? table_record_signer(job->active) : (struct node_id){0};
-        const struct table_job_key key = table_job_get_key(job);
         char name[NAME_JOB_SIZE];
         struct record_id id;
-        name_join_job(key.namespace_name, key.name, name);
+        table_job_get_name(job, name);
         if (node_id_equal(&by, signer) && job->incarnation < INT64_MAX / 2 &&
             completions_may_reach_worker(api->ingest->sources, name) &&
             outlines_find(api->self, job, &id) == OUTLINES_VALID)

@@ -127,7 +127,7 @@ static void store_time(struct ingest *ingest)
     if (clock->is_distrusted || !is_proven || clock->system_ms < clock->stored_ms + CLOCK_STORE_MS)
         return;
     clock->stored_ms = clock->system_ms;
-    (void)clock_store(ingest->self, CLOCK_STORED_KEY, clock->stored_ms);
+    (void)outbox_write_number(&ingest->self->outbox, CLOCK_STORED_KEY, (uint64_t)clock->stored_ms);
 }
 
 static void advance_age(struct ingest *ingest)
@@ -140,7 +140,8 @@ static void advance_age(struct ingest *ingest)
     clock->aged_ms = ingest->self->now_ms;
     bool was_ahead = clock_is_sure(ingest->self) && clock->aging_stored_ms > clock->aging_ms + CLOCK_BACK_MS;
     if (was_ahead || llabs(clock->aging_ms - clock->aging_stored_ms) >= CLOCK_AGING_MS)
-        (void)clock_store(ingest->self, CLOCK_AGING_KEY, clock->aging_stored_ms = clock->aging_ms);
+        (void)outbox_write_number(&ingest->self->outbox, CLOCK_AGING_KEY,
+                                  (uint64_t)(clock->aging_stored_ms = clock->aging_ms));
 }
 
 // Sets the offset that is added to the system clock. Small changes are ignored.
@@ -226,7 +227,8 @@ static void evaluate(struct ingest *ingest, const struct gossip_clock *others)
         set_distrust(ingest, reason);
     if (!clock->is_distrusted) { // the clock is trusted, so discard stored times that contradict it
         if (clock->system_ms < clock->stored_ms)
-            (void)clock_store(ingest->self, CLOCK_STORED_KEY, clock->stored_ms = 0);
+            (void)outbox_write_number(&ingest->self->outbox, CLOCK_STORED_KEY,
+                                      (uint64_t)(clock->stored_ms = 0));
         clock->written_ms = clock->certain_ms = 0;
     }
     clock->follows_peers = clock->is_distrusted && (others->peer_count || is_now_alone);
@@ -406,10 +408,8 @@ static void write_cursors(struct ingest *ingest, const struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         const struct trigger_state *state = &job->triggers[i];
-        const struct ledger_cursor cursor =
-            jobs_cursor(ingest->jobs, job, state->trigger, certain_ms(ingest, state));
-        if (state->cursor.decided_ms > ingest->self->wall_ms && cursor.decided_ms > 0)
-            ledger_writer_cursor(ingest->ledger, &cursor);
+        if (state->cursor.decided_ms > ingest->self->wall_ms && certain_ms(ingest, state) > 0)
+            ledger_writer_cursor(ingest->ledger, job, state->trigger, certain_ms(ingest, state));
     }
 }
 
@@ -489,10 +489,11 @@ uint64_t clock_vouch(struct ingest *ingest, bool is_right)
 {
     struct clock *clock = &ingest->self->clock;
     clock->vouched_ms = is_right ? MAX_OF(clock->system_ms, 1) : 0;
-    uint64_t ticket = clock_store(ingest->self, CLOCK_VOUCHED_KEY, clock->vouched_ms);
+    uint64_t ticket =
+        outbox_write_number(&ingest->self->outbox, CLOCK_VOUCHED_KEY, (uint64_t)clock->vouched_ms);
     if (is_right) { // an operator's confirmation overrides any stored time
         clock->stored_ms = 0;
-        ticket = clock_store(ingest->self, CLOCK_STORED_KEY, 0);
+        ticket = outbox_write_number(&ingest->self->outbox, CLOCK_STORED_KEY, 0);
         set_correction(ingest, 0);
     }
     event_log_add(ingest->self, NULL, NULL, is_right ? REASON_LOG_CLOCK_VOUCHED : REASON_LOG_CLOCK_UNVOUCHED);

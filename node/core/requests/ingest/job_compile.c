@@ -423,9 +423,8 @@ static void end_schedule(struct ingest *ingest, struct job *job, struct table_jo
 
 void jobs_update(struct ingest *ingest, struct table_job *row)
 {
-    struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_SIZE];
-    name_join_job(key.namespace_name, key.name, name);
+    table_job_get_name(row, name);
     JOBS_WORK_ON(ingest->jobs, (&(struct job){.name = name, .row = row})); // the real job may not exist yet
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "update");
     if (!transient_is_job(name))

@@ -110,9 +110,7 @@ static void replicate_for_clone(const struct batch *batch, const struct event_ro
     const struct replication *sync = &batch->ingest->ledger->replication;
     bool is_new =
         !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(batch->from, &self->id);
-    for (size_t i = 0; is_new && i < sync->count; i++)
-        is_new = !hash_equal(&sync->items[i].id, &row->record);
-    if (is_new)
+    if (is_new && !FIND_BY(sync->items, sync->count, id, &row->record))
         replication_record(batch->ingest->ledger, &row->record, row->envelope, &job, 1);
 }
 

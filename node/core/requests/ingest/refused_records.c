@@ -55,12 +55,10 @@ void refused_on_load(struct refused_records *refused, const struct self *self,
 
 void refused_save_rival(struct refused_records *refused, struct self *self)
 {
-    uint8_t value[sizeof(uint64_t)];
     if (!self->authority.has_rival || refused->rival_until == root_keys_next_term(&self->authority))
         return;
     refused->rival_until = root_keys_next_term(&self->authority);
-    bytes_store(refused->rival_until, value, sizeof value);
-    outbox_write_meta(&self->outbox, REFUSED_RIVAL_META, bytes_of(value, sizeof value));
+    outbox_write_number(&self->outbox, REFUSED_RIVAL_META, refused->rival_until);
 }
 
 void refused_load_rival(struct refused_records *refused, struct self *self, struct bytes value)

@@ -24,9 +24,7 @@ void trigger_past_pass_over(struct ingest *ingest, struct job *job, struct trigg
                             uint64_t since)
 {
     cursor_merge(state, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
-    const struct ledger_cursor cursor =
-        jobs_cursor(ingest->jobs, job, state->trigger, state->cursor.decided_ms);
-    ledger_writer_cursor(ingest->ledger, &cursor);
+    ledger_writer_cursor(ingest->ledger, job, state->trigger, state->cursor.decided_ms);
     cursor_mark_written(state);
 }
 

@@ -24,9 +24,8 @@ static bool is_attached(const struct ingest *ingest)
 
 static void store_mark(struct ingest *ingest, const struct table_job *row, struct bytes value)
 {
-    const struct table_job_key name = table_job_get_key(row);
     char key[sizeof WITHDRAWALS_META_PREFIX + NAME_JOB_SIZE] = WITHDRAWALS_META_PREFIX;
-    name_join_job(name.namespace_name, name.name, key + strlen(key));
+    table_job_get_name(row, key + strlen(key));
     outbox_write_meta(&ingest->self->outbox, key, value);
 }
 
@@ -74,9 +73,8 @@ static bool delete_jobs(struct ingest *ingest)
     const struct node_id *home = gossip_home(ingest->fleet->gossip);
     bool is_done = true;
     for (struct table_job *row = NULL; (row = table_next_job(table, row));) {
-        const struct table_job_key key = table_job_get_key(row);
         char name[NAME_JOB_SIZE];
-        name_join_job(key.namespace_name, key.name, name);
+        table_job_get_name(row, name);
         const struct job *job = jobs_find(ingest->jobs, name);
         if (row->is_withdrawn && row->active && job && job->run_count && !node_id_is_zero(home))
             sync_send(ingest->net, home, &row->active->id.hash); // the reply has any cancellations

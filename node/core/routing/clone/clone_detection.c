@@ -34,12 +34,10 @@ static bool decode(struct bytes bytes, struct arena *arena, struct member_alive 
 
 static void refute(struct core *core, uint64_t generation)
 {
-    uint8_t value[sizeof core->self.announced];
     core->self.announced = member_next_generation(generation, (uint32_t)core->self.generation);
     core->fleet.clone.refuted_ms = core->self.now_ms;
     core->fleet.clone.is_unsent = true;
-    bytes_store(core->self.announced, value, sizeof value);
-    outbox_write_meta(&core->self.outbox, MEMBER_GENERATION_META, bytes_of(value, sizeof value));
+    outbox_write_number(&core->self.outbox, MEMBER_GENERATION_META, core->self.announced);
     gossip_refute(core->fleet.gossip);
 }
 

@@ -62,9 +62,7 @@ static void write_cursors(struct core *core, struct job *job)
              !is_local_time_unsaved(core, job, state)) ||
             open_decided_ms(job, state) < state->cursor.decided_ms)
             continue;
-        const struct ledger_cursor cursor =
-            jobs_cursor(&core->jobs, job, state->trigger, state->cursor.decided_ms);
-        ledger_writer_cursor(&core->ledger, &cursor);
+        ledger_writer_cursor(&core->ledger, job, state->trigger, state->cursor.decided_ms);
         cursor_mark_written(state);
     }
 }

@@ -25,12 +25,6 @@ enum {
     STOP_COUNT_MAX = 5,
 };
 
-static bool has_feature(const struct fleet *fleet, const struct node_id *node)
-{
-    const struct features *features = fleet_features(fleet, node);
-    return !features || features_has(features, FEATURES_STARTS);
-}
-
 // --- confirming ---
 
 static void send_confirmation(struct schedule *schedule, const struct job *job, const struct run *run,
@@ -55,7 +49,8 @@ static void send_confirmation(struct schedule *schedule, const struct job *job, 
     for (size_t i = 0; i <= rank.count; i++) { // a worker's ranking may lack the owner
         const struct node_id *to = i < rank.count ? &rank.nodes[i] : &job->ownership.promised.node;
         if (!node_id_equal(to, &self->id) && !node_id_is_among(to, rank.nodes, i) &&
-            fleet_is_counted(schedule->fleet, to) && has_feature(schedule->fleet, to))
+            fleet_is_counted(schedule->fleet, to) &&
+            !fleet_lacks_feature(schedule->fleet, to, FEATURES_STARTS))
             (void)links_send(schedule->net, to, MESSAGE_DISPATCH, buffer_view(&body));
     }
 }
@@ -135,7 +130,8 @@ void starts_on_confirmed(const struct schedule *schedule, struct job *job,
 static bool may_waive(const struct schedule *schedule, const struct job *job)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
-        if (!has_feature(schedule->fleet, &node->id) && !fleet_is_offline(schedule->fleet, &node->id) &&
+        if (fleet_lacks_feature(schedule->fleet, &node->id, FEATURES_STARTS) &&
+            !fleet_is_offline(schedule->fleet, &node->id) &&
             (!node->is_worker || jobs_runs_on(schedule->jobs, job, &node->id)))
             return false;
     return !job->spec.is_at_most_once;
@@ -144,7 +140,7 @@ static bool may_waive(const struct schedule *schedule, const struct job *job)
 static bool is_unconfirmed(const struct schedule *schedule, const struct attempt *attempt)
 {
     return attempt->status == LEDGER_OPEN && !attempt->started_ms &&
-           has_feature(schedule->fleet, &attempt->executor);
+           !fleet_lacks_feature(schedule->fleet, &attempt->executor, FEATURES_STARTS);
 }
 
 uint32_t starts_waived_before(const struct schedule *schedule, const struct job *job,

@@ -67,8 +67,7 @@ struct reason files_wait_explain(const struct schedule *schedule, const struct j
     for (struct outlines_cursor at = {0}; definition->files.takes_upstream && !progress.size_bytes &&
                                           outlines_next_upstream(&schedule->self->table, definition, &at);) {
         char name[NAME_JOB_SIZE];
-        const struct table_job_key key = table_job_get_key(at.row);
-        name_join_job(key.namespace_name, key.name, name);
+        table_job_get_name(at.row, name);
         progress = swarm_progress(contents, name, 0);
     }
     return reason_make(REASON_WAITS_FOR_FILES,

@@ -114,8 +114,7 @@ static const struct table_record *find_definition(const struct schedule *schedul
         table_find_record(&schedule->self->table, &(struct record_id){frame->start.definition});
     if (!record || record->kind != TABLE_RECORD_DEFINITION)
         return NULL;
-    const struct table_job_key key = table_job_get_key(record->job);
-    name_join_job(key.namespace_name, key.name, ret_name);
+    table_job_get_name(record->job, ret_name);
     return record;
 }
 

@@ -34,9 +34,8 @@ void self_pause_update(struct schedule *schedule, struct job *job)
         OWN(job, breaker) = NULL;
         return;
     }
-    if (!job->breaker)
-        OWN(job, breaker) = base_alloc(1, sizeof *job->breaker);
-    job->breaker->since_ms = MAX_OF(stamp_wall_ms(job->row->active->stamp), jobs_resumed_ms(job));
+    ON_DEMAND(OWN(job, breaker))->since_ms =
+        MAX_OF(stamp_wall_ms(job->row->active->stamp), jobs_resumed_ms(job));
     if (job->ownership.role != OWNER_STATE_OWNER || !schedule->self->is_ready)
         return;
     if (clock_is_sure(schedule->self))
