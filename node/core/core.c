@@ -362,7 +362,6 @@ static void runner_frame(struct core *core, const struct frame *frame)
             buffer_frame(core, frame);
         return;
     case FRAME_DRAINED: // handled by the I/O layer, which reads the pipes
-        return;
     default:
         return; // the other frames are sent to the runner, never by it
     }

@@ -64,7 +64,7 @@ void sim_content_fetch(struct sim_node *node, const struct sim_content *contents
         const struct content_request request = request_of(&contents[i]);
         outcomes[i] = SIM_CONTENT_OPEN;
         if (contents[i].is_files)
-            swarm_fetch(&node->core->ledger.contents, &request, on_done, &outcomes[i]);
+            swarm_fetch(&node->core->ledger.contents, &request, SWARM_TO_SELF, on_done, &outcomes[i]);
         else
             content_fetch(&node->core->ledger.contents, &request, on_done, &outcomes[i]);
     }
@@ -94,7 +94,7 @@ void sim_content_replicate(struct sim_node *node, const struct sim_content *cont
     const struct content_request request = request_of(content);
     *outcome = SIM_CONTENT_OPEN;
     step(node);
-    swarm_replicate(&node->core->ledger.contents, &request, on_done, outcome);
+    swarm_fetch(&node->core->ledger.contents, &request, SWARM_TO_ALL_REPLICAS, on_done, outcome);
 }
 
 uint64_t sim_content_held_bytes(const struct sim_node *node, const char *job)

@@ -162,7 +162,7 @@ size_t sim_inspect_count(const struct sim_node *node, enum sim_count what)
     case SIM_COUNT_LINKS:
         return core->net.links.count;
     case SIM_COUNT_RELAYED_LINKS:
-        return relay_count(&core->net);
+        return core->net.links.indexes[LINK_BY_RELAY].count;
     case SIM_COUNT_UNVERIFIED_LINKS:
         return count_unverified(&core->net);
     case SIM_COUNT_DIALS:

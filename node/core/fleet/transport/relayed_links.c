@@ -149,11 +149,6 @@ struct link *relay_open(struct net *net, const struct node_id *node, const struc
     return link;
 }
 
-size_t relay_count(const struct net *net)
-{
-    return net->links.indexes[LINK_BY_RELAY].count;
-}
-
 // Sends a message over a direct link. Closing a relayed link is not worth opening a direct one.
 static void send_direct(struct net *net, const struct node_id *to, enum message_relay_kind kind,
                         struct bytes body)

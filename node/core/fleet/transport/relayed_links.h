@@ -38,7 +38,6 @@ size_t relay_rank(const struct net *net, const struct node_id *node, struct node
 void relay_search(struct net *net, struct path *path);
 // Opens a link to `node` through `via`. Returns NULL if one is already being opened, or too many others are.
 struct link *relay_open(struct net *net, const struct node_id *node, const struct node_id *via);
-size_t relay_count(const struct net *net); // number of relayed links, outbound and inbound
 
 void relay_write(struct net *net, struct link *link, struct bytes output); // tunnels the link's output
 void relay_send_close(struct net *net, const struct link *link);           // tells the other end

@@ -234,8 +234,10 @@ static void begin(struct contents *contents, struct content_session *session,
         session->id = content_load(contents, &wanted, on_result, contents);
     } else {
         session->state = SESSION_FETCHING;
-        session->id = (request->action == CONTROL_CONTENT_FETCH ? swarm_fetch : swarm_replicate)(
-            contents, &wanted, on_result, contents);
+        session->id =
+            swarm_fetch(contents, &wanted,
+                        request->action == CONTROL_CONTENT_FETCH ? SWARM_TO_SELF : SWARM_TO_ALL_REPLICAS,
+                        on_result, contents);
         plan_report(contents, session);
     }
 }

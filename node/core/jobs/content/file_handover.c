@@ -61,8 +61,8 @@ static void on_page(struct contents *contents, void *context, const struct bytes
         const struct effect_file *file = &handover->page.items[i];
         if (!jobs_find_present(contents->jobs, file->job) || (is_worker && node_id_is_zero(&file->executor)))
             continue;
-        swarm_hand_over(contents, &(struct content_request){.job = file->job, .ref = file->ref},
-                        on_handed_over, contents);
+        swarm_fetch(contents, &(struct content_request){.job = file->job, .ref = file->ref},
+                    SWARM_TO_ONE_REPLICA, on_handed_over, contents);
         handover->open_count++;
     }
     go_on(contents);

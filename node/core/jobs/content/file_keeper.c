@@ -185,7 +185,8 @@ static bool start(struct contents *contents, struct keeper_fetch fetch, const st
     fetch.kept->lacks_slot = fetch.since_ms < next_slot_ms(keeper);
     if (fetch.kept->lacks_slot)
         return false;
-    fetch.id = (fetch.is_handover ? swarm_replicate : swarm_fetch)(contents, &request, on_fetched, contents);
+    fetch.id = swarm_fetch(contents, &request, fetch.is_handover ? SWARM_TO_ALL_REPLICAS : SWARM_TO_SELF,
+                           on_fetched, contents);
     fetch.lane->fetch_count++;
     fetch.lane->cursor = file->row;
     keeper->fetches[keeper->fetch_count++] = fetch;

@@ -48,7 +48,7 @@ struct swarm {
         uint64_t id;
         content_callback *on_done;
         void *context;
-        enum swarm_goal { GOAL_HERE, GOAL_ONE_REPLICA, GOAL_ALL_REPLICAS } goal;
+        enum swarm_goal goal;
     } * waiters;
     size_t waiter_count, waiter_capacity;
     struct timeout timer;
@@ -286,13 +286,13 @@ static void settle(struct swarm *swarm, enum swarm_goal goal, enum content_outco
 static void seed(struct swarm *swarm)
 {
     const enum chunk_map_state complete = CHUNK_MAP_COMPLETE;
-    settle(swarm, GOAL_HERE, CONTENT_FOUND);
+    settle(swarm, SWARM_TO_SELF, CONTENT_FOUND);
     if (swarm->waiter_count)
         poll_if_due(swarm, CHUNK_MAP_OFFER);
     if (!swarm->picker.partner_count)
-        settle(swarm, GOAL_ONE_REPLICA, CONTENT_UNREACHABLE);
+        settle(swarm, SWARM_TO_ONE_REPLICA, CONTENT_UNREACHABLE);
     else if (FIND_BY(swarm->picker.partners, swarm->picker.partner_count, map.state, &complete))
-        settle(swarm, GOAL_ONE_REPLICA, CONTENT_FOUND);
+        settle(swarm, SWARM_TO_ONE_REPLICA, CONTENT_FOUND);
     const struct picker_partner *slowest = swarm->waiter_count ? find_slowest(swarm) : NULL;
     if (!slowest)
         finish(swarm, CONTENT_FOUND, (struct node_id){{0}});
@@ -533,34 +533,13 @@ static struct swarm *get_swarm(struct contents *contents, const struct content_r
     return swarm;
 }
 
-static uint64_t add_waiter(struct swarm *swarm, struct swarm_waiter waiter)
-{
-    waiter.id = query_id_new(swarm->contents->self, QUERY_CONTENT);
-    *APPEND(swarm->waiters, swarm->waiter_count, swarm->waiter_capacity) = waiter;
-    return waiter.id;
-}
-
-uint64_t swarm_fetch(struct contents *contents, const struct content_request *request,
+uint64_t swarm_fetch(struct contents *contents, const struct content_request *request, enum swarm_goal goal,
                      content_callback *on_done, void *context)
 {
-    return add_waiter(get_swarm(contents, request),
-                      (struct swarm_waiter){.on_done = on_done, .context = context});
-}
-
-uint64_t swarm_replicate(struct contents *contents, const struct content_request *request,
-                         content_callback *on_done, void *context)
-{
-    return add_waiter(
-        get_swarm(contents, request),
-        (struct swarm_waiter){.on_done = on_done, .context = context, .goal = GOAL_ALL_REPLICAS});
-}
-
-uint64_t swarm_hand_over(struct contents *contents, const struct content_request *request,
-                         content_callback *on_done, void *context)
-{
-    return add_waiter(
-        get_swarm(contents, request),
-        (struct swarm_waiter){.on_done = on_done, .context = context, .goal = GOAL_ONE_REPLICA});
+    struct swarm *swarm = get_swarm(contents, request);
+    const struct swarm_waiter waiter = {query_id_new(contents->self, QUERY_CONTENT), on_done, context, goal};
+    *APPEND(swarm->waiters, swarm->waiter_count, swarm->waiter_capacity) = waiter;
+    return waiter.id;
 }
 
 void swarm_cancel(struct contents *contents, uint64_t id)

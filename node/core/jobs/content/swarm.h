@@ -10,17 +10,16 @@
 
 enum { SWARM_STALL_MS = 30 * 1000 }; // a fetch fails after this long without progress
 
+enum swarm_goal {
+    SWARM_TO_SELF,
+    SWARM_TO_ONE_REPLICA,  // then succeeds when one other replica has the files, and fails if none is online
+    SWARM_TO_ALL_REPLICAS, // then has the online replicas fetch the job's attachments, and waits for that
+};
+
 // Reserves space for the content, fetches what is missing, and calls back. Uses `job`, `ref` and `hint` of
 // the request. Returns an id, which is not 0.
-uint64_t swarm_fetch(struct contents *contents, const struct content_request *request,
+uint64_t swarm_fetch(struct contents *contents, const struct content_request *request, enum swarm_goal goal,
                      content_callback *on_done, void *context);
-// Like swarm_fetch(), for the job's attachments. Then has the online replicas fetch them, and waits for that.
-uint64_t swarm_replicate(struct contents *contents, const struct content_request *request,
-                         content_callback *on_done, void *context);
-// Like swarm_replicate(), for any files. Succeeds when one other replica has them, and fails if none is
-// online.
-uint64_t swarm_hand_over(struct contents *contents, const struct content_request *request,
-                         content_callback *on_done, void *context);
 // Withdraws a request, without its callback. A fetch that nothing waits for stops. An unknown id is ignored.
 void swarm_cancel(struct contents *contents, uint64_t id);
 

@@ -189,12 +189,8 @@ void api_reply_due(struct api *api, const struct answer *answer, const struct hi
 // Sends the client one row for each task of a run that consists of several tasks. The history in `answer`
 // must be sorted.
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout);
-// Removes overlaps from the history collected for a client. One entry can cover a series of skipped due
-// times; such entries are split so that each due time appears only once. A due time that also has its own
-// entry keeps the skip status of the series.
-void api_split_history(const struct api *api, struct answer *answer);
 // Adds rows for the occurrences that have no record because this node cannot know whether they ran
-// (job/open_occurrences.h). Call after api_split_history() and before sorting.
+// (job/open_occurrences.h). Call after tally_split() and before sorting.
 void api_add_open_rows(const struct api *api, const struct answer *answer, struct history *history);
 // Marks the runs that are in progress, groups the tasks of each run, and sorts the history.
 void api_sort_history(struct api *api, const struct answer *answer, struct history *history);
@@ -217,9 +213,9 @@ void api_window_page(struct api *api, struct answer *answer, int64_t until_ms, u
 void api_event_log(struct api *api, uint64_t client, const struct control_request *request);
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry);
 void api_event_log_done(struct api *api, struct answer *answer);
-// Returns an event-log line about `job` as a reply, which points into `line`.
-struct control_reply api_event_log_reply(const struct api *api, const struct answer_line *line,
-                                         const char *job);
+// Sends an event-log line to the client, which hides an internal one by default.
+void api_event_log_reply(struct api *api, const struct answer *answer, const struct answer_line *line,
+                         bool is_internal);
 
 // For a request about the latest run of a service: if a copy is running that is older than the newest run in
 // the sorted history, as after a partition, queries the fleet for that copy instead and returns true

@@ -474,11 +474,6 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
     }
 }
 
-void api_split_history(const struct api *api, struct answer *answer)
-{
-    tally_split(api->ingest, &answer->history);
-}
-
 void api_sort_history(struct api *api, const struct answer *answer, struct history *history)
 {
     for (size_t i = 0; i < history->count; i++)

@@ -118,7 +118,7 @@ void api_runs_done(struct api *api, struct answer *answer)
 {
     const int64_t deleted_ms = answer->history_end.deleted_ms;
     answer->reaches_end = deleted_ms && deleted_ms >= answer->since_ms;
-    api_split_history(api, answer);
+    tally_split(api->ingest, &answer->history);
     api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])
         history_merge(&answer->history, tally_find_trigger, api->ingest);

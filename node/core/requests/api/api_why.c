@@ -446,9 +446,7 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
         const struct answer_line *line = &answer->lines[i];
         if (is_repeated(answer, i) || (line->is_node_wide && !is_involved(api, answer, due, &line->node)))
             continue;
-        struct control_reply reply = api_event_log_reply(api, line, answer->job);
-        reply.is.log_entry.is_internal = is_internal(line->what, status);
-        answer_reply(api->answers, answer->client, &reply);
+        api_event_log_reply(api, answer, line, is_internal(line->what, status));
     }
 }
 
@@ -550,7 +548,7 @@ static bool query_later_runs(struct api *api, struct answer *answer)
 
 void api_why_done(struct api *api, struct answer *answer)
 {
-    api_split_history(api, answer);
+    tally_split(api->ingest, &answer->history);
     if (answer->stage == ANSWER_GATHERING)
         api_add_open_rows(api, answer, &answer->history);
     api_sort_history(api, answer, &answer->history);

@@ -174,23 +174,19 @@ void api_event_log_row(struct answer *answer, const struct event_log_entry *entr
                              .what = base_copy_text(entry->what)};
 }
 
-struct control_reply api_event_log_reply(const struct api *api, const struct answer_line *line,
-                                         const char *job)
+void api_event_log_reply(struct api *api, const struct answer *answer, const struct answer_line *line,
+                         bool is_internal)
 {
     const char *about = node_id_is_zero(&line->about) ? "" : fleet_node_name(api->fleet, &line->about);
-    return (struct control_reply){.kind = CONTROL_REPLY_EVENT_LOG,
+    struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
                                   .is.log_entry = {.at_ms = line->at_ms,
                                                    .stamp = line->stamp,
                                                    .node = fleet_node_name(api->fleet, &line->node),
                                                    .what = line->what,
-                                                   .job = job,
+                                                   .job = line->job ? line->job : answer->job,
+                                                   .is_internal = is_internal,
                                                    .kind = event_log_kind(line->what),
                                                    .about = about}};
-}
-
-static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
-{
-    struct control_reply reply = api_event_log_reply(api, line, line->job);
     answer_reply(api->answers, answer->client, &reply);
 }
 
@@ -203,6 +199,6 @@ void api_event_log_done(struct api *api, struct answer *answer)
     }
     for (size_t i = 0; i < MIN_OF(answer->line_count, (size_t)answer->limit); i++)
         if (!answer->next_ms || answer->lines[i].at_ms < answer->next_ms)
-            reply_line(api, answer, &answer->lines[i]);
+            api_event_log_reply(api, answer, &answer->lines[i], false);
     answer_finish(api->answers, answer, 0);
 }

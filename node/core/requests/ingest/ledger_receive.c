@@ -139,10 +139,7 @@ static void apply_item(void *context, const struct event_row *row)
     struct trigger_sources *sources = batch->ingest->sources;
     const uint64_t serial = sources->completions.serial;
     const bool is_first_upload = completions_is_first_upload(sources, row, batch->from);
-    if (batch->is_catch_up)
-        ledger_apply_late(batch->ingest, row, LATE_CLAIMS_CATCH_UP);
-    else
-        ledger_apply_row(batch->ingest, row);
+    ledger_apply_late(batch->ingest, row, batch->is_catch_up ? LATE_CLAIMS_CATCH_UP : LATE_CLAIMS_LIVE);
     if (is_first_upload)
         completions_mark_first_upload(sources, serial);
     replicate_for_clone(batch, row);

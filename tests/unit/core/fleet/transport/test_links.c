@@ -107,7 +107,7 @@ static void search_until_relays_are_tried(const struct node_id *far)
     assert_true(send_probe(far, bytes_of_text("hello")));
     advance(0);
     advance(PATHS_STAGGER_MS);
-    assert_int_equal(relay_count(&core->net), 0);
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count, 0);
     advance(PATHS_STAGGER_MS);
 }
 
@@ -116,10 +116,11 @@ static void relayed_link_uses_another_live_node(void **state)
     (void)state;
     const struct node_id far = support_core_add_peer(core, OTHER, NULL);
     search_until_relays_are_tried(&far);
-    assert_int_equal(relay_count(&core->net), 0); // no third node is available as a relay
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count,
+                     0); // no third node is available as a relay
     const struct node_id via = support_core_add_peer(core, OTHER + 1, NULL);
     advance(PATHS_ROUND_MS);
-    assert_int_equal(relay_count(&core->net), 1);
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count, 1);
     struct message_relay relay;
     assert_int_equal(message_relay_decode(support_core_last_sent(core, &via, MESSAGE_RELAY), &relay), 0);
     assert_memory_equal(&relay.to, &far, sizeof far);
@@ -135,13 +136,13 @@ static void more_relays_are_tried_in_each_round(void **state)
         (void)support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     search_until_relays_are_tried(&far);
     advance(PATHS_ROUND_MS - 1);
-    assert_int_equal(relay_count(&core->net), RELAY_SEARCH_WIDTH);
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count, RELAY_SEARCH_WIDTH);
     advance(1);
-    assert_int_equal(relay_count(&core->net), 2 * RELAY_SEARCH_WIDTH);
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count, 2 * RELAY_SEARCH_WIDTH);
     // Relayed links get no close notification from a dead relay, so they must time out
     support_core_advance(core, LIMIT_HANDSHAKE_MS + 1);
     (void)timer_queue_run(&core->net.timers, core->self.now_ms);
-    assert_int_equal(relay_count(&core->net), 0);
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count, 0);
 }
 
 static void message_outlives_a_failed_dial_until_it_expires(void **state)
@@ -168,7 +169,7 @@ static void flood_of_relayed_handshakes_locks_out_only_its_relay(void **state)
     struct message_relay open = {.from = {{1}}, .is_caller = true, .kind = MESSAGE_RELAY_OPEN};
     while (relay_accept(&core->net, &flooder, &open))
         open.channel++;
-    assert_int_equal(relay_count(&core->net), RELAY_HANDSHAKE_COUNT_MAX);
+    assert_int_equal(core->net.links.indexes[LINK_BY_RELAY].count, RELAY_HANDSHAKE_COUNT_MAX);
     assert_non_null(relay_accept(&core->net, &honest, &open));
 }
 
