@@ -165,4 +165,12 @@ void links_enforce_budget(struct net *net, const struct link *link);
 void links_send_reply(struct net *net, const struct node_id *node, struct bytes body);
 void links_flush_replies(struct net *net, struct link *link); // sends as many of those as fit now
 
+// Like links_send(), for a message that `encode(message, buffer)` has yet to encode. A failure is ignored.
+#define LINKS_SEND(net, node, type, encode, message)                                                         \
+    do {                                                                                                     \
+        CLEANUP(buffer_deinit) struct buffer encoded_ = {0};                                                 \
+        encode(message, &encoded_);                                                                          \
+        (void)links_send(net, node, type, buffer_view(&encoded_));                                           \
+    } while (0)
+
 #endif

@@ -9,10 +9,8 @@ enum { PAGE_COUNT = BOUND(ROSTER_ENTRY_COUNT_MAX, 2) };
 
 static void send_message(struct net *net, const struct node_id *to, const struct roster_message *message)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    roster_message_encode(message, &body);
     if (!links_is_congested(net, to)) // otherwise the digests will differ, and the peer asks for the list
-        (void)links_send(net, to, MESSAGE_ROSTER, buffer_view(&body));
+        LINKS_SEND(net, to, MESSAGE_ROSTER, roster_message_encode, message);
 }
 
 void roster_sync_report(struct net *net)

@@ -85,22 +85,18 @@ bool chunk_server_admit(struct contents *contents, const struct node_id *node)
 
 void chunk_server_send_map(struct contents *contents, const struct node_id *to, const struct chunk_map *map)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    chunk_map_encode(map, &body);
-    (void)links_send(contents->net, to, MESSAGE_CHUNK_MAP, buffer_view(&body));
+    LINKS_SEND(contents->net, to, MESSAGE_CHUNK_MAP, chunk_map_encode, map);
 }
 
 static void send_slice(struct contents *contents, const struct node_id *to, const struct want *want,
                        struct bytes packed)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     struct chunk_message reply = want->message;
     const size_t rest = packed.size - MIN_OF(packed.size, (size_t)reply.offset);
     reply.data = bytes_of(rest ? packed.data + reply.offset : NULL, MIN_OF(rest, (size_t)reply.size));
     reply.size = (uint16_t)packed.size;
     reply.disk_ms = (uint16_t)MIN_OF(contents->self->now_ms - want->received_ms, (uint64_t)UINT16_MAX);
-    chunk_message_encode(&reply, &body);
-    (void)links_send(contents->net, to, MESSAGE_CHUNK, buffer_view(&body));
+    LINKS_SEND(contents->net, to, MESSAGE_CHUNK, chunk_message_encode, &reply);
 }
 
 // A request that fails or is refused gets no reply, because an empty one would say that the chunk is lost.

@@ -178,15 +178,6 @@ const struct node_id *groups_find_owner(struct groups *groups, const char *group
 
 // --- messages ---
 
-static void send_list(struct groups *groups, const struct node_id *to, enum message_type type,
-                      const struct permit_list *list)
-{
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    permit_list_encode(list, &body);
-    // A send failure is ignored, because the permit list is sent again later
-    (void)links_send(groups->net, to, type, buffer_view(&body));
-}
-
 // Returns true if a node's permit list requests a permit for a job that really belongs to the concurrency
 // group, according to our job table.
 static bool is_wanted(const struct groups *groups, const struct permit_list *list)
@@ -253,8 +244,8 @@ static void send_to_owner(struct groups *groups, const struct node_id *owner, co
     CLEANUP(permit_list_deinit) struct permit_list list = permits_list(&groups->permits, group, query);
     if (is_self(groups, owner))
         on_member_list(groups, owner, &list);
-    else
-        send_list(groups, owner, MESSAGE_PERMITS, &list);
+    else // a send failure is ignored, because the permit list is sent again later
+        LINKS_SEND(groups->net, owner, MESSAGE_PERMITS, permit_list_encode, &list);
 }
 
 static void on_owner_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
@@ -296,7 +287,7 @@ static void send_to_member(struct groups *groups, const struct permit_table *tab
         on_owner_list(groups, &row->node, &list);
     } else {
         row->opened_link |= row->query && !links_find_node(groups->net, &row->node);
-        send_list(groups, &row->node, MESSAGE_PERMITTED, &list);
+        LINKS_SEND(groups->net, &row->node, MESSAGE_PERMITTED, permit_list_encode, &list);
     }
 }
 

@@ -228,7 +228,6 @@ static void send_compare(struct ledger *ledger, const struct anti_entropy_peer *
 {
     const struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct message_compare compare = {.number = page->number, .moment_ms = page->moment_ms};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     compare.jobs = base_alloc(page->job_count, sizeof *compare.jobs);
     for (size_t i = 0; i < page->job_count; i++) {
         const struct anti_entropy_job *job = &page->jobs[i];
@@ -241,8 +240,7 @@ static void send_compare(struct ledger *ledger, const struct anti_entropy_peer *
         snprintf(item->job, sizeof item->job, "%s", job->name);
         message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), item->digest);
     }
-    message_compare_encode(&compare, &body);
-    (void)links_send(ledger->net, &peer->id, MESSAGE_COMPARE, buffer_view(&body));
+    LINKS_SEND(ledger->net, &peer->id, MESSAGE_COMPARE, message_compare_encode, &compare);
     free(compare.jobs);
 }
 
@@ -378,15 +376,13 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
     size_t count = MIN_OF(peer->ids.size / HASH_SIZE - peer->end, peer->offer_count);
     if (!count)
         return;
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     const struct message_offer offer = {
         .number = ledger->anti_entropy.page.number, .ids = ids_of(peer) + peer->end, .count = count};
     peer->first = peer->end;
     peer->end += count;
     peer->is_offered = true;
     extend_deadline(ledger);
-    message_offer_encode(&offer, &body);
-    (void)links_send(ledger->net, &peer->id, MESSAGE_OFFER, buffer_view(&body));
+    LINKS_SEND(ledger->net, &peer->id, MESSAGE_OFFER, message_offer_encode, &offer);
 }
 
 // Sends the records of one batch, and then the empty list that ends this node's turn at the peer.

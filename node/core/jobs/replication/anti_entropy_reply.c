@@ -74,14 +74,6 @@ static bool is_compared(const struct ledger *ledger, const struct node_id *from,
            (job[0] && worker_may_be_asked(ledger->jobs, from, MESSAGE_QUERY_RUNS, job));
 }
 
-static void send_compared(struct ledger *ledger, const struct node_id *to,
-                          const struct message_compared *compared)
-{
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    message_compared_encode(compared, &body);
-    (void)links_send(ledger->net, to, MESSAGE_COMPARED, buffer_view(&body));
-}
-
 bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -93,7 +85,8 @@ bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, 
         if (is_compared(ledger, from, compare.jobs[i].job))
             compare.jobs[count++] = compare.jobs[i];
     if (is_well_formed && compare.count && !count)
-        send_compared(ledger, from, &(struct message_compared){.number = compare.number});
+        LINKS_SEND(ledger->net, from, MESSAGE_COMPARED, message_compared_encode,
+                   &(struct message_compared){.number = compare.number});
     compare.count = count;
     if (count)
         query_disk(ledger, from, &compare);
@@ -119,7 +112,7 @@ void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_sc
     assert(request && request->reading > 0 && request->compared);
     if (--request->reading)
         return;
-    send_compared(ledger, &request->from, request->compared);
+    LINKS_SEND(ledger->net, &request->from, MESSAGE_COMPARED, message_compared_encode, request->compared);
     free(request->compared);
     *request = ledger->anti_entropy.requests[--ledger->anti_entropy.request_count];
 }

@@ -20,13 +20,11 @@ static bool is_watchable(const struct api *api, const struct node_id *id)
 
 static void send_lease(struct api *api, const struct node_id *id, struct message_watch lease)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (!lease.lease_ms &&
         topics_count_readers(api->answers, id)) // another node still needs the subscription
         lease = (struct message_watch){.lease_ms = SUBSCRIPTIONS_LEASE_MS};
-    message_watch_encode(&lease, &body);
     if (is_watchable(api, id))
-        (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
+        LINKS_SEND(api->net, id, MESSAGE_WATCH, message_watch_encode, &lease);
 }
 
 // Subscribes to a node, and asks it to forward the nodes that are assigned to it.

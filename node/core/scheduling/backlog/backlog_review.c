@@ -71,13 +71,12 @@ void backlog_review_lane(struct schedule *schedule, struct job *job, struct back
 
 static void offer_change(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     struct member_change_message message = {.cause = row->key.cause,
                                             .at_ms = (uint64_t)stamp_wall_ms(row->stamp)};
     snprintf(message.job, sizeof message.job, "%s", job->name);
     reader_copy(&(struct reader){.rest = row->proof}, message.change, sizeof message.change);
-    member_change_message_encode(&message, &body);
-    (void)links_send(schedule->net, &job->ownership.promised.node, MESSAGE_MEMBER_CHANGE, buffer_view(&body));
+    LINKS_SEND(schedule->net, &job->ownership.promised.node, MESSAGE_MEMBER_CHANGE,
+               member_change_message_encode, &message);
 }
 
 static void offer_results(struct schedule *schedule, const struct node_id *owner, struct bytes proof)

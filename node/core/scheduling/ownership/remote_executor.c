@@ -31,10 +31,8 @@ static void send_reply(struct takeovers *takeovers, const struct message_dispatc
                        enum message_dispatch_kind kind)
 {
     struct message_dispatch reply = *message;
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     reply.kind = kind;
-    message_dispatch_encode(&reply, &body);
-    (void)links_send(takeovers->net, &message->claim.epoch.node, MESSAGE_DISPATCH, buffer_view(&body));
+    LINKS_SEND(takeovers->net, &message->claim.epoch.node, MESSAGE_DISPATCH, message_dispatch_encode, &reply);
 }
 
 static bool is_valid_claim(const struct job *job, const struct ledger_claim *claim)

@@ -88,7 +88,6 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
     const struct attempts_key key = remote_dispatch_key_of(item);
     const struct message_dispatch message = {kind, item->tries >= REMOTE_DISPATCH_TRIES, item->since_ms,
                                              item->claim, item->tries};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (run_kind_of_key(&key) == RUN_EVENT && item->tries <= REMOTE_DISPATCH_TRIES)
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
@@ -96,8 +95,7 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
         sync_send(schedule->net, &item->claim.executor, &item->claim.definition);
     if (kind != MESSAGE_DISPATCH_CANCEL)
         delivery_runs_send(schedule, job, &key.cause, &item->claim.executor);
-    message_dispatch_encode(&message, &body);
-    (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
+    LINKS_SEND(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, message_dispatch_encode, &message);
 }
 
 void remote_dispatch_cancel_superseded(struct schedule *schedule, struct job *job)

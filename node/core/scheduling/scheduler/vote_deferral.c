@@ -29,9 +29,7 @@ bool vote_deferral_begin(const struct schedule *schedule, const struct job *job,
                                                        .definition = attempt->definition,
                                                        .at_ms = attempt->claimed_ms},
                                              .number = attempt->dispatch_number};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    message_dispatch_encode(&message, &body);
-    (void)links_send(schedule->net, &attempt->epoch.node, MESSAGE_DISPATCH, buffer_view(&body));
+    LINKS_SEND(schedule->net, &attempt->epoch.node, MESSAGE_DISPATCH, message_dispatch_encode, &message);
     return true;
 }
 
