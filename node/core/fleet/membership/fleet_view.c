@@ -12,8 +12,6 @@
 #include "node/core/fleet/state/self.h"
 #include "proto/record/health_summary.h"
 
-#include <string.h>
-
 bool fleet_lacks_feature(const struct fleet *fleet, const struct node_id *id, const char *feature)
 {
     const struct features *features = fleet_features(fleet, id);

@@ -1,6 +1,5 @@
 #include "node/core/fleet/state/clock_trust.h"
 
-#include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/self.h"
 #include "proto/base/limits.h"
 

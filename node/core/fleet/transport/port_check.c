@@ -2,7 +2,6 @@
 
 #include "gossip/failure_detector.h"
 #include "gossip/gossip.h"
-#include "gossip/members.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/net.h"

@@ -1,7 +1,6 @@
 #include "node/core/fleet/workers/view_sync.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "gossip/gossip.h"
 #include "node/core/fleet/membership/fleet_membership.h"

@@ -1,6 +1,5 @@
 #include "node/core/jobs/content/file_handover.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/core/fleet/membership/fleet_membership.h"

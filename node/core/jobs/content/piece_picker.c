@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "proto/base/sorted_array.h"
-
 enum {
     PARTNER_PULL_COUNT_MAX = 3,
     SAMPLE_COUNT = BOUND(256, 2), // pieces whose rarity is compared

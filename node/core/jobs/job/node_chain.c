@@ -1,11 +1,7 @@
 #include "node/core/jobs/job/node_chain.h"
 
-#include "crdt/hlc_stamp.h"
-#include "crdt/node_directory.h"
-#include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/job/jobs.h"
-#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -9,7 +9,6 @@
 #include "node/core/jobs/job/signer_check.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
-#include "proto/record/definition.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,6 @@
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
 #include "node/core/effect.h"
-#include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"

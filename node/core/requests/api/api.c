@@ -4,7 +4,6 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
-#include "node/core/jobs/causes/webhooks.h"
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/lost_requests.h"
@@ -21,7 +20,6 @@
 #include "node/ledger/row_accessors.h"
 #include "proto/peer/message.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum {

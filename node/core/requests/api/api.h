@@ -16,7 +16,6 @@
 struct answer;
 struct answer_line;
 struct directory_node;
-struct due;
 struct event_row;
 struct event_log_entry;
 struct history;

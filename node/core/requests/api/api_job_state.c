@@ -2,7 +2,6 @@
 #include "node/core/requests/api/api.h"
 
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"

@@ -14,7 +14,6 @@
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/ledger/history_rows.h"
-#include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
 

@@ -14,7 +14,6 @@
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/run/local_runs.h"
-#include "node/core/requests/api/chunk_tally.h"
 #include "node/core/requests/api/status_problems.h"
 #include "node/core/requests/clock/clock_jump.h"
 #include "proto/local/runner_frame.h"

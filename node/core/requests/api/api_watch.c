@@ -12,7 +12,6 @@
 #include "gossip/members.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"

@@ -11,7 +11,6 @@
 #include "node/ledger/history_page.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
-#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <string.h>

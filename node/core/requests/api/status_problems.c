@@ -31,8 +31,6 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/version.h"
-#include "proto/record/definition.h"
-#include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
 #include "proto/record/transient_job.h"
 

@@ -18,7 +18,6 @@
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger_records.h"
 
 #include <stdio.h>
 #include <stdlib.h>

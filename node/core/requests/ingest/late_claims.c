@@ -12,7 +12,6 @@
 #include "node/core/jobs/replication/catch_up_turns.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/scheduling/ownership/takeover.h"
-#include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"

@@ -35,8 +35,6 @@
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
 
-#include <string.h>
-
 // Returns true if this node keeps the occurrence in memory. For a job that runs on every node, it keeps only
 // its own occurrences; for any other job, it keeps all. Both kinds are kept for an earlier schedule, since
 // the job may have been of the other kind then.

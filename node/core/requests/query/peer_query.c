@@ -1,6 +1,5 @@
 #include "node/core/requests/query/peer_query.h"
 
-#include "crdt/table_record.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"

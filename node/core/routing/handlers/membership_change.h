@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct address;
 struct core;
 struct event_boot;
 struct fleet;

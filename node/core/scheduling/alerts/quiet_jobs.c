@@ -6,7 +6,6 @@
 #include "node/core/jobs/job/alert_policy.h"
 #include "node/core/jobs/job/fixed_delay.h"
 #include "node/core/jobs/job/jobs.h"
-#include "node/core/scheduling/alerts/health_check.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/transient_job.h"
 

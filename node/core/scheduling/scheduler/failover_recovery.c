@@ -38,8 +38,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
-#include <string.h>
-
 enum { REBOOT_MS = 10 * 60 * 1000 };
 
 void recovery_request_job(const struct run_request *request, char name[NAME_JOB_SIZE])

@@ -2,7 +2,6 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"

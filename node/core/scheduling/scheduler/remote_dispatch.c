@@ -1,6 +1,5 @@
 #include "node/core/scheduling/scheduler/remote_dispatch.h"
 
-#include "crdt/job_table.h"
 #include "gossip/gossip.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"

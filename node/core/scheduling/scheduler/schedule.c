@@ -3,7 +3,6 @@
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/core/event.h"
-#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -27,7 +26,6 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
 #include "node/ledger/run_outcome.h"
-#include "proto/base/sorted_array.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
 
