@@ -12,7 +12,11 @@
 #include "node/core/fleet/state/self.h"
 #include "proto/record/health_summary.h"
 
-#include <string.h>
+bool fleet_lacks_feature(const struct fleet *fleet, const struct node_id *id, const char *feature)
+{
+    const struct features *features = fleet_features(fleet, id);
+    return features && !features_has(features, feature);
+}
 
 bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id)
 {

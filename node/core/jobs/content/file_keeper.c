@@ -185,7 +185,8 @@ static bool start(struct contents *contents, struct keeper_fetch fetch, const st
     fetch.kept->lacks_slot = fetch.since_ms < next_slot_ms(keeper);
     if (fetch.kept->lacks_slot)
         return false;
-    fetch.id = (fetch.is_handover ? swarm_replicate : swarm_fetch)(contents, &request, on_fetched, contents);
+    fetch.id = swarm_fetch(contents, &request, fetch.is_handover ? SWARM_TO_ALL_REPLICAS : SWARM_TO_SELF,
+                           on_fetched, contents);
     fetch.lane->fetch_count++;
     fetch.lane->cursor = file->row;
     keeper->fetches[keeper->fetch_count++] = fetch;
@@ -411,12 +412,9 @@ void keeper_add(struct contents *contents, struct bytes job)
     struct kept_job kept = {0};
     size_t at;
     snprintf(kept.name, sizeof kept.name, "%.*s", (int)job.size, (const char *)job.data);
-    if (!contents->keeper)
-        contents->keeper = base_alloc(1, sizeof *contents->keeper);
-    struct keeper *keeper = contents->keeper;
+    struct keeper *keeper = ON_DEMAND(contents->keeper);
     if (!find(keeper, kept.name, &at))
-        *SORTED_INSERT(keeper->jobs, keeper->count, keeper->capacity, at) =
-            memcpy(base_alloc(1, sizeof kept), &kept, sizeof kept);
+        *SORTED_INSERT(keeper->jobs, keeper->count, keeper->capacity, at) = base_copy(&kept, sizeof kept);
     keeper_review(contents, kept.name);
 }
 

@@ -253,9 +253,7 @@ static bool is_same_run(const struct job_run_status *a, const struct job_run_sta
 
 static void keep_latest(struct job_run_status **latest, const struct job_run_status *record)
 {
-    if (!*latest)
-        *latest = base_alloc(1, sizeof **latest);
-    if (record->due_ms >= (*latest)->due_ms)
+    if (record->due_ms >= ON_DEMAND(*latest)->due_ms)
         **latest = *record;
 }
 
@@ -370,21 +368,14 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node)
 {
-    size_t at;
     const struct job_outcomes *all = outcomes_of(job);
-    return sorted_find(SORTED(all->nodes, all->node_count, sorted_by_node), node, &at) ? &all->nodes[at]
-                                                                                       : NULL;
+    return sorted_lookup(SORTED(all->nodes, all->node_count, sorted_by_node), node);
 }
 
 static struct job_node_outcomes *get_node(struct job *job, const struct node_id *node)
 {
     struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
-    size_t at;
-    if (!sorted_find(SORTED(outcomes->nodes, outcomes->node_count, sorted_by_node), node, &at))
-        *SORTED_INSERT(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, at) =
-            (struct job_node_outcomes){.node = *node};
-    assert(outcomes->nodes);
-    return &outcomes->nodes[at];
+    return SORTED_GET_NODE(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, node);
 }
 
 void outcomes_set_recalled(struct job *job, const struct node_id *node)

@@ -3,7 +3,6 @@
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
 #include "node/core/effect.h"
-#include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
@@ -11,16 +10,9 @@
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/run_record.h"
-#include "node/core/jobs/replication/history_deletion.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/ledger/run_outcome.h"
-
-static bool is_long_deleted(const struct ledger *ledger, const struct table_job *row)
-{
-    return table_job_state_of(row) == TABLE_JOB_DELETED &&
-           table_job_deleted_ms(row, row->incarnation - 1) <
-               clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
-}
 
 // Returns true if the job's outcomes reach this node. Otherwise a claim that seems open may have ended long
 // ago.
@@ -120,7 +112,8 @@ static void trim(struct ledger *ledger, struct trigger_sources *sources, const c
                                        .holds_all = job && (job->spec.fanout_kind || job->spec.is_per_node),
                                        .claimed_before_ms =
                                            job && job->row ? awaited_since_ms(ledger, job) : 0,
-                                       .keep_runs = history.drop_runs};
+                                       .keep_runs = history.drop_runs,
+                                       .wall_ms = ledger->self->wall_ms};
     if (history.since_ms || history.drop_runs)
         outbox_write(&ledger->self->outbox, &write);
 }
@@ -131,10 +124,8 @@ static const struct table_job *advance(struct ledger *ledger, const struct table
 {
     const struct table_job *row = table_next_job(&ledger->self->table, last);
     ledger->retention.next[0] = 0;
-    if (row) {
-        const struct table_job_key key = table_job_get_key(row);
-        name_join_job(key.namespace_name, key.name, ledger->retention.next);
-    }
+    if (row)
+        table_job_get_name(row, ledger->retention.next);
     return row;
 }
 
@@ -145,7 +136,7 @@ void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources)
         MIN_OF(ledger->self->table.jobs.count / RETENTION_ROUND_MINUTES + 1, (size_t)RETENTION_COUNT_MAX);
     const struct table_job *row = *name ? jobs_row(ledger->jobs, name) : NULL;
     for (row = row ? row : advance(ledger, NULL); row && count--; row = advance(ledger, row))
-        if (is_long_deleted(ledger, row))
+        if (retention_is_long_deleted(ledger, row))
             retention_forget(ledger, name);
         else
             trim(ledger, sources, name);

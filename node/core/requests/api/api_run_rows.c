@@ -16,7 +16,6 @@
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/history_rows.h"
-#include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
 
@@ -503,12 +502,6 @@ void api_merge_rounds(struct answer *answer)
     const struct history_item *named =
         is_exact ? api_find_run(answer, &(const struct history_run *){0}) : NULL;
     history_merge_rounds(&answer->history, named ? named->root.round.number : UINT16_MAX);
-}
-
-void api_split_history(const struct api *api, struct answer *answer)
-{
-    api_merge_rounds(answer);
-    tally_split(api->ingest, &answer->history);
 }
 
 void api_sort_history(struct api *api, const struct answer *answer, struct history *history)

@@ -12,7 +12,6 @@
 #include "gossip/members.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
@@ -69,17 +68,6 @@ static uint64_t fingerprint_of(const struct api *api, const struct directory_nod
     return short_hash(key, bytes_of(facts, sizeof facts));
 }
 
-static bool has_changed(struct subscriptions *watch, const struct node_id *id, uint64_t fingerprint)
-{
-    size_t at;
-    if (!sorted_find(SORTED(watch->members, watch->member_count, sorted_by_node), id, &at))
-        SORTED_INSERT(watch->members, watch->member_count, watch->member_capacity, at)->id = *id;
-    else if (watch->members[at].fingerprint == fingerprint)
-        return false;
-    watch->members[at].fingerprint = fingerprint;
-    return true;
-}
-
 static uint64_t count_changes(const struct api *api)
 {
     return gossip_members(api->fleet->gossip)->change_count + api->self->directory.generation;
@@ -89,10 +77,15 @@ static uint64_t count_changes(const struct api *api)
 // that node's runs, because the node loses the subscription if it restarts.
 static void report_members(struct api *api, bool is_first)
 {
-    api->answers->watch.member_changes = count_changes(api);
+    struct subscriptions *watch = &api->answers->watch;
+    watch->member_changes = count_changes(api);
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         size_t at = 0;
-        if (!has_changed(&api->answers->watch, &node->id, fingerprint_of(api, node)) || is_first)
+        struct subscriptions_member *member =
+            SORTED_GET_NODE(watch->members, watch->member_count, watch->member_capacity, &node->id);
+        const uint64_t before = member->fingerprint;
+        member->fingerprint = fingerprint_of(api, node);
+        if (member->fingerprint == before || is_first)
             continue;
         for (uint64_t client; (client = next_client(api, &at));)
             api_member_reply(api, client, node);
@@ -184,7 +177,12 @@ bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes
 {
     if (!receive(api, from, &(struct node_id){0}, body))
         return false;
-    watch_tree_forward(api, from, body);
+    // Pass the updates on to the peers that read the sender's feed here.
+    CLEANUP(buffer_deinit) struct buffer forwarded = {0};
+    buffer_add(&forwarded, from->b, sizeof from->b);
+    buffer_add(&forwarded, body.data, body.size);
+    api->answers->watch.local_drops +=
+        topics_publish(api->answers, from, MESSAGE_WATCH_FORWARDED, buffer_view(&forwarded));
     return true;
 }
 
@@ -195,14 +193,6 @@ bool api_watch_receive_forwarded(struct api *api, const struct node_id *from, st
     return !reader.failed && receive(api, (const struct node_id *)origin.data, from, reader.rest);
 }
 
-static void send_to_peers(struct api *api, enum message_type type, struct bytes body)
-{
-    const struct subscriptions *watch = &api->answers->watch;
-    for (size_t i = 0; i < watch->peer_count; i++)
-        if (!links_is_congested(api->net, &watch->peers[i].id))
-            (void)links_send(api->net, &watch->peers[i].id, type, body);
-}
-
 static void flush_updates(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
@@ -211,7 +201,7 @@ static void flush_updates(struct api *api)
     if (!watch->update_count)
         return;
     message_list_encode(watch->updates, watch->update_count, &body);
-    send_to_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
+    (void)topics_publish(api->answers, &api->self->id, MESSAGE_WATCH_EVENTS, buffer_view(&body));
     api_watch_forward(api, &(struct message_list){watch->updates, watch->update_count}, &api->self->id);
     subscriptions_clear(watch);
 }
@@ -222,10 +212,10 @@ void api_watch_record(struct api *api, struct bytes record)
 {
     struct subscriptions *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (!watch->peer_count || watch->record_count++ >= SUBSCRIPTIONS_RECORDS_PER_S)
+    if (!api->answers->feed_topics.count || watch->record_count++ >= SUBSCRIPTIONS_RECORDS_PER_S)
         return;
     message_list_encode(&record, 1, &body);
-    send_to_peers(api, MESSAGE_RECORDS, buffer_view(&body));
+    (void)topics_publish(api->answers, &api->self->id, MESSAGE_RECORDS, buffer_view(&body));
 }
 
 static void flush_jobs(struct api *api)
@@ -261,9 +251,7 @@ static uint64_t drop_report_ms(const struct subscriptions *watch)
 static void expire_subscribers(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
-    for (size_t i = watch->peer_count; i-- > 0;)
-        if (watch->peers[i].until_ms <= api->self->now_ms)
-            watch->peers[i] = watch->peers[--watch->peer_count];
+    topics_expire_feeds(api->answers);
     if (watch->is_watched && !next_client(api, &(size_t){0})) {
         watch_tree_renew(api, 0);
         watch->is_watched = false;
@@ -305,7 +293,7 @@ static void send_due(void *context, struct timeout *timer)
         watch->drops_sent_ms = now_ms;
     }
     expire_subscribers(api);
-    if (!watch->is_watched && !watch->peer_count) {
+    if (!watch->is_watched && !api->answers->feed_topics.count) {
         subscriptions_deinit(watch);
         return;
     }

@@ -1,15 +1,12 @@
 #include "node/core/requests/ingest/job_compile.h"
 
 #include "crdt/authority_log.h"
-#include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "crdt/node_directory.h"
 #include "crdt/permission_check.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
-#include "node/calendar/join_window.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/fleet/membership/fleet_membership.h"
@@ -29,9 +26,8 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/job/zone_agreement.h"
 #include "node/core/jobs/replication/anti_entropy.h"
-#include "node/core/jobs/replication/history_deletion.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger.h"
-#include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/requests/ingest/ingest.h"
@@ -423,9 +419,8 @@ static void end_schedule(struct ingest *ingest, struct job *job, struct table_jo
 
 void jobs_update(struct ingest *ingest, struct table_job *row)
 {
-    struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_SIZE];
-    name_join_job(key.namespace_name, key.name, name);
+    table_job_get_name(row, name);
     JOBS_WORK_ON(ingest->jobs, (&(struct job){.name = name, .row = row})); // the real job may not exist yet
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "update");
     if (!transient_is_job(name))

@@ -110,9 +110,7 @@ static void replicate_for_clone(const struct batch *batch, const struct event_ro
     const struct replication *sync = &batch->ingest->ledger->replication;
     bool is_new =
         !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(batch->from, &self->id);
-    for (size_t i = 0; is_new && i < sync->count; i++)
-        is_new = !hash_equal(&sync->items[i].id, &row->record);
-    if (is_new)
+    if (is_new && !FIND_BY(sync->items, sync->count, id, &row->record))
         replication_record(batch->ingest->ledger, &row->record, row->envelope, &job, 1);
 }
 
@@ -141,10 +139,7 @@ static void apply_item(void *context, const struct event_row *row)
     struct trigger_sources *sources = batch->ingest->sources;
     const uint64_t serial = sources->completions.serial;
     const bool is_first_upload = completions_is_first_upload(sources, row, batch->from);
-    if (batch->is_catch_up)
-        ledger_apply_late(batch->ingest, row, LATE_CLAIMS_CATCH_UP);
-    else
-        ledger_apply_row(batch->ingest, row);
+    ledger_apply_late(batch->ingest, row, batch->is_catch_up ? LATE_CLAIMS_CATCH_UP : LATE_CLAIMS_LIVE);
     if (is_first_upload)
         completions_mark_first_upload(sources, serial);
     replicate_for_clone(batch, row);
