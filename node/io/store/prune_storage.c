@@ -56,7 +56,13 @@ static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in IS_RUN_RECORD");
 // True if deleting item `i` would raise the low-water mark to within a minute of a row of the backlog.
 #define FOLLOWS_BACKLOG                                                                                      \
     "EXISTS (SELECT 1 FROM backlog b WHERE b.job = i.job AND b.stamp <= (i.last + 60000) << 16)"
-#define IS_PINNED(among) "(" ANSWERS_CAUSE " OR " IS_HELD(among) " OR " FOLLOWS_BACKLOG ")"
+// True if a stored request is a further round of the run of item `i`. All rounds go together, or the repeated
+// tasks would pass for the whole run.
+#define IS_RETRIED                                                                                           \
+    "EXISTS (SELECT 1" SERIES_FROM_ROUNDS                                                                    \
+    "run_cause IS iif(i.run_trigger IS NULL, i.cause, i.run_cause) AND job = i.job AND last BETWEEN "        \
+    "i.first AND i.last AND cause IN (" SCHEMA_CAUSES "))"
+#define IS_PINNED(among) "(" ANSWERS_CAUSE " OR " IS_RETRIED " OR " IS_HELD(among) " OR " FOLLOWS_BACKLOG ")"
 // The time from which runs of the job may still be waiting. The low-water mark stays below it.
 #define WAITING_SINCE(job)                                                                                   \
     "MIN(IFNULL((SELECT since FROM hold WHERE job = " job "), 1 << 62), "                                    \
@@ -64,14 +70,15 @@ static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in IS_RUN_RECORD");
 // True for a claim of a triggered run. It is filed with the run's first, but a retry, a takeover or the cause
 // of a node's task may have come much later. Deleting it therefore raises the low-water mark to its own time.
 #define IS_LATER_CLAIM                                                                                       \
-    "(" SCHEMA_IS_CLAIM " AND cause IS NOT NULL AND at > last AND NOT " SCHEMA_IS_NUMBERED_TASK ")"
+    "(" SCHEMA_IS_CLAIM                                                                                      \
+    " AND cause IS NOT NULL AND run_trigger IS NULL AND at > last AND NOT " SCHEMA_IS_NUMBERED_TASK ")"
 
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
 #define RAN_LATER                                                                                            \
     "(cause IS NOT NULL AND (cause, last) IN (SELECT cause, last FROM item WHERE job = ?1 AND last >= ?2 "   \
     "AND last < ?3 AND (at >= ?4 OR " IS_LATER_CLAIM                                                         \
-    " AND at >= " WAITING_SINCE("?1") ") AND cause IS NOT NULL))"
+    " AND at >= " WAITING_SINCE("?1") ") AND cause IS NOT NULL AND run_trigger IS NULL))"
 // The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT SCHEMA_FROM_SAME_RUN("job", "s", "TRUE")
 
