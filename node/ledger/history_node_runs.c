@@ -49,20 +49,16 @@ static void add_runs(struct history *history, const struct history_nodes *nodes)
     for (size_t first = 0, end = 0; first < count; first = end) {
         const struct history_item *rows = history->items, *earliest = &rows[first];
         bool has_begun = false, has_row = false;
-        uint8_t scope = 0; // the tasks of older nodes have none
         for (; end < count && history_is_same_run(&rows[first], &rows[end]); end++) {
             const struct history_item *row = &rows[end];
-            scope = MAX_OF(scope, row->root.scope);
             has_row |= run_target_of(&row->key.target) != RUN_ONE_NODE;
             has_begun |= !history_never_ran(row) && reason_code(row->reason) != REASON_UPSTREAM_TASK_NOT_OK;
             if (history_time_ms(row) < history_time_ms(earliest))
                 earliest = row;
         }
         has_begun |= nodes->wanted && history_is_same_run(&rows[first], nodes->wanted);
-        if (!has_begun || has_row || !nodes->is_per_node(nodes->context, earliest))
-            continue;
-        add_derived(history, earliest, (struct node_id){{0}});
-        history->items[history->count - 1].root.scope = scope;
+        if (has_begun && !has_row && nodes->is_per_node(nodes->context, earliest))
+            add_derived(history, earliest, (struct node_id){{0}});
     }
 }
 

@@ -285,7 +285,6 @@ struct ledger_root control_run_next_round(const struct control_run *run)
 {
     struct ledger_root root = run->root;
     root.request = run->root_request;
-    root.scope = run->root_scope;
     root.round = (struct ledger_round){.schedule_version = run->schedule_version,
                                        .cause = run->cause,
                                        .time_ms = run->due_ms,

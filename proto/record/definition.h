@@ -362,8 +362,6 @@ bool definition_allows_workers(const struct definition *definition);
 // and the rule on who may sign a job's records all decide by this function.
 bool definition_selects(const struct definition *definition, const char *name, const struct labels *labels,
                         bool is_worker);
-// Returns true if `whole` selects every node that `part` selects, whatever nodes and labels there are.
-bool definition_selects_subset(const struct definition *part, const struct definition *whole);
 // Returns true if any peer may own the job, even one that it does not select. Such a job may run on workers,
 // which own only the jobs that are pinned to them and their own tasks of `spread: all`.
 bool definition_lets_any_peer_own(const struct definition *definition);

@@ -127,16 +127,6 @@ bool definition_selects(const struct definition *definition, const char *name, c
            label_selectors_allow(definition->selectors, definition->selector_count, name, labels);
 }
 
-bool definition_selects_subset(const struct definition *part, const struct definition *whole)
-{
-    for (size_t i = 0; i < whole->not_node_count; i++)
-        if (definition_allows_name(part, whole->not_nodes[i]))
-            return false;
-    return labels_cover(&part->where, &whole->where) && !whole->selector_count &&
-           (!whole->node[0] || strcmp(part->node, whole->node) == 0) &&
-           (definition_allows_workers(whole) || !definition_allows_workers(part));
-}
-
 bool definition_lets_any_peer_own(const struct definition *definition)
 {
     return definition_allows_workers(definition) && !definition->node[0] &&

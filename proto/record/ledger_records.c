@@ -80,18 +80,6 @@ bool ledger_root_is_targeted(const struct ledger_root *root)
     return !hash_is_zero(&root->request);
 }
 
-enum { SCOPE_BY_TIME, SCOPE_LOCAL, SCOPE_SHARED };
-
-bool ledger_root_is_local(const struct ledger_root *root)
-{
-    return root->scope == SCOPE_BY_TIME ? !root->time_ms : root->scope == SCOPE_LOCAL;
-}
-
-void ledger_root_set_local(struct ledger_root *root, bool is_local)
-{
-    root->scope = is_local == !root->time_ms ? SCOPE_BY_TIME : is_local ? SCOPE_LOCAL : SCOPE_SHARED;
-}
-
 struct ledger_occurrence ledger_round_run(const struct ledger_round *round,
                                           const struct ledger_occurrence *own)
 {
@@ -298,7 +286,6 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_claim, root.request),
     CODEC_ANY(511, struct ledger_claim, root.lineage),
-    CODEC_NUMBER(512, struct ledger_claim, root.scope, 0, UINT8_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_claim, root.round, &ledger_round_record),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
@@ -395,7 +382,6 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
     CODEC_ANY(511, struct ledger_result, root.lineage),
-    CODEC_NUMBER(512, struct ledger_result, root.scope, 0, UINT8_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_result, root.round, &ledger_round_record),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
@@ -439,7 +425,6 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_skip, root.request),
     CODEC_ANY(511, struct ledger_skip, root.lineage),
-    CODEC_NUMBER(512, struct ledger_skip, root.scope, 0, UINT8_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_skip, root.round, &ledger_round_record),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };

@@ -83,12 +83,11 @@ struct ledger_root {
     int64_t time_ms;
     struct hash cause; // the first run's cause, or zero if that run has a due time
     // The run request that limits this part of the chain to some nodes, or zero. It is ignored when results
-    // are paired. A run inherits it and `scope` only if it follows its upstream run node by node.
+    // are paired (node/core/jobs/causes/targeted_chain.h).
     struct hash request;
     // For a dependent run, a hash of the first cause and of the jobs in between; otherwise 0. Together with
     // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.
     uint64_t lineage;
-    uint8_t scope;             // see ledger_root_is_local()
     struct ledger_round round; // of this run alone; it is not passed downstream
 };
 // Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
@@ -100,10 +99,6 @@ uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct ha
 bool ledger_root_is_zero(const struct ledger_root *root);
 bool ledger_root_is_calendar(const struct ledger_root *root); // the chain began with a due time; or zero
 bool ledger_root_is_targeted(const struct ledger_root *root); // a run request limits it to some nodes
-// Returns true if this part of the chain has a task on one node only, as after a file change or a boot.
-// Unless `scope` says otherwise, that holds for the roots without a time.
-bool ledger_root_is_local(const struct ledger_root *root);
-void ledger_root_set_local(struct ledger_root *root, bool is_local);
 
 enum { LEDGER_MEMBER_CHANGE_SIZE = NODE_ID_SIZE + 1 + 2 * 8 }; // node, kind, generation and incarnation
 

@@ -21,19 +21,17 @@ static int add_job(void *context, const struct job_view *view)
     const struct definition *definition = &view->signed_.definition;
     CLEANUP(buffer_deinit) struct buffer when = {0};
     job_text_when(definition, &loading->viewer, &when);
-    *APPEND(graph->jobs, graph->count, graph->capacity) =
-        (struct graph_job){.name = arena_text(&graph->arena, bytes_of_text(view->job)),
-                           .when = arena_text(&graph->arena, bytes_of_text((const char *)when.data)),
-                           .incarnation = definition->incarnation,
-                           .definition = due_count_kind(definition, DEFINITION_AFTER) ||
-                                                 definition->spread == DEFINITION_SPREAD_ALL
-                                             ? job_view_copy(view, &graph->arena)
-                                             : NULL,
-                           .last = view->row->last_status,
-                           .is_last_incomplete = view->row->is_last_incomplete,
-                           .health = view->row->health,
-                           .is_paused = view->row->paused,
-                           .is_hook = upstream_is_hook(definition)};
+    *APPEND(graph->jobs, graph->count, graph->capacity) = (struct graph_job){
+        .name = arena_text(&graph->arena, bytes_of_text(view->job)),
+        .when = arena_text(&graph->arena, bytes_of_text((const char *)when.data)),
+        .incarnation = definition->incarnation,
+        .definition =
+            due_count_kind(definition, DEFINITION_AFTER) ? job_view_copy(view, &graph->arena) : NULL,
+        .last = view->row->last_status,
+        .is_last_incomplete = view->row->is_last_incomplete,
+        .health = view->row->health,
+        .is_paused = view->row->paused,
+        .is_hook = upstream_is_hook(definition)};
     return COMMAND_DONE;
 }
 

@@ -8,7 +8,7 @@ struct graph_job {
     const char *name; // "namespace/name"
     const char *when; // its triggers, as `katydid jobs` shows them
     uint64_t incarnation;
-    const struct definition *definition; // NULL unless the job depends on another or runs on every node
+    const struct definition *definition; // NULL unless the job depends on another
     enum ledger_status last;             // outcome of the last run, or LEDGER_OPEN
     bool is_last_incomplete;             // `last` is the result of only one of the job's nodes
     enum health_state health;

@@ -1,7 +1,6 @@
 #include "node/cli/client/upstream_runs.h"
 
 #include "node/calendar/join_window.h"
-#include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/ledger/run_kind.h"
@@ -84,12 +83,6 @@ static struct trigger *open_window(const struct definition *definition,
     return window;
 }
 
-static bool is_node_by_node(const struct upstream_runs_query *query, const char *name)
-{
-    const struct graph_job *job = query->graph ? graph_find(query->graph, name) : NULL;
-    return !job || !job->definition || upstream_is_node_by_node(query->definition, job->definition);
-}
-
 void upstream_runs_find(struct client *client, const struct upstream_runs_query *query,
                         struct upstream_runs *ret)
 {
@@ -118,11 +111,9 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
         client_send(client, &request);
         while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
             const struct control_run *row = &reply.is.run;
-            const bool by_node = is_node_by_node(query, row->job);
-            const char *node = by_node ? query->node : NULL;
-            ret->has_node_runs |= by_node && row->is_per_node && row->is_task && has_key(row, &ret->key);
-            if (!row->is_task || (row->is_per_node && node && strcmp(row->node, node) == 0))
-                consider(&of, row, node, &ret->key, &ret->items[i]);
+            ret->has_node_runs |= row->is_per_node && row->is_task && has_key(row, &ret->key);
+            if (!row->is_task || (row->is_per_node && query->node && strcmp(row->node, query->node) == 0))
+                consider(&of, row, query->node, &ret->key, &ret->items[i]);
             if (!row->is_task)
                 is_chosen =
                     row->due_ms == ret->items[i].listed_ms && strcmp(row->job, ret->items[i].job) == 0;

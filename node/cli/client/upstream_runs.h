@@ -5,8 +5,6 @@
 #include "node/cli/client/client.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 
-struct graph;
-
 struct upstream_run {
     char job[NAME_JOB_SIZE];
     bool is_found;             // the job has a run with the key; the fields below are unset otherwise
@@ -28,7 +26,7 @@ struct upstream_runs {
     struct upstream_run items[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
     bool is_complete;   // every item fits
-    bool has_node_runs; // some upstream job is followed node by node
+    bool has_node_runs; // some upstream job runs on every node
 };
 
 struct upstream_runs_query {
@@ -38,7 +36,6 @@ struct upstream_runs_query {
     const struct ledger_root *root;
     int64_t until_ms; // later runs are ignored; 0 for no limit
     const char *node; // for a job on every node: this node's task stands for an upstream run on every node
-    const struct graph *graph; // if set, that holds only for the jobs that it follows node by node
 };
 
 // Finds each upstream job's latest run with the key, preferring one that fits. A failed query counts as no

@@ -6,7 +6,6 @@
 
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/output/print.h"
-#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
@@ -15,22 +14,19 @@ enum { SAMPLE_COUNT = 64 }; // due times among which the shortest interval is so
 
 struct pace { // how many runs an upstream job can have in an hour
     char job[NAME_JOB_SIZE];
-    uint32_t usual;                    // by its schedule alone
-    bool has_tasks;                    // its runs are fan-outs
-    const struct definition *per_node; // borrowed; its definition if it runs on every node
-    const struct definition *draft;    // borrowed; its definition if that is about to be signed too
+    uint32_t usual;                 // by its schedule alone
+    bool has_tasks, is_per_node;    // its runs are fan-outs; they take place on every node
+    const struct definition *draft; // borrowed; its definition if that is about to be signed too
 };
 
 struct paces {
     struct pace *items; // owned, sorted by name
     size_t count, capacity;
-    struct arena arena;
 };
 
 static void paces_deinit(struct paces *paces)
 {
     free(paces->items);
-    arena_deinit(&paces->arena);
 }
 
 static int compare(const void *pace, const void *job)
@@ -76,7 +72,7 @@ static void measure(const struct definition *definition, struct pace *pace)
     struct preview_error error;
     pace->usual = 0;
     pace->has_tasks = definition->fanout.kind != 0;
-    pace->per_node = definition->spread == DEFINITION_SPREAD_ALL ? definition : NULL;
+    pace->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (preview_open_definition(definition, "UTC", &preview, &error) == 0)
         for (size_t i = 0; i < preview.due_count; i++)
             add_schedule(shortest_interval_ms(preview.dues[i]), pace);
@@ -91,10 +87,7 @@ static int measure_view(void *paces, const struct job_view *view)
 {
     struct pace *pace = find(paces, view->job);
     if (pace && view->row)
-        measure(view->signed_.definition.spread == DEFINITION_SPREAD_ALL
-                    ? job_view_copy(view, &((struct paces *)paces)->arena)
-                    : &view->signed_.definition,
-                pace);
+        measure(&view->signed_.definition, pace);
     return COMMAND_DONE;
 }
 
@@ -147,7 +140,7 @@ static void warn_if_too_low(const struct paces *paces, const struct definition *
 // Returns true if the downstream job sees only the result of a whole run, which has no values.
 static bool hides_tasks(const struct pace *upstream, const struct definition *downstream)
 {
-    return upstream->has_tasks || (upstream->per_node && downstream->spread != DEFINITION_SPREAD_ALL);
+    return upstream->has_tasks || (upstream->is_per_node && downstream->spread != DEFINITION_SPREAD_ALL);
 }
 
 static void warn_of_inputs(const struct paces *paces, const struct definition *definition)
@@ -163,28 +156,9 @@ static void warn_of_inputs(const struct paces *paces, const struct definition *d
     }
 }
 
-// Says how a job on every node follows the others of that kind. Of many jobs, only the less usual way is
-// named.
-static void explain_kinds(const struct paces *paces, const struct definition *definition, bool is_alone)
-{
-    for (size_t i = 0; definition->spread == DEFINITION_SPREAD_ALL && i < definition->trigger_count; i++)
-        for (size_t k = 0; k < definition->triggers[i].job_count; k++) {
-            const struct pace *upstream = find(paces, definition->triggers[i].jobs[k]);
-            if (!upstream || !upstream->per_node)
-                continue;
-            const char *name = name_short_job(upstream->job);
-            if (!upstream_is_node_by_node(definition, upstream->per_node))
-                print_notice("%s waits for the whole run of %s, because it may select other nodes; to follow "
-                             "node by node, add the selection of %s to its own",
-                             definition->name, name, name);
-            else if (is_alone)
-                print_notice("%s follows %s node by node", definition->name, name);
-        }
-}
-
 int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct session *session)
 {
-    CLEANUP(paces_deinit) struct paces paces = {.arena.ceiling = SIZE_MAX};
+    CLEANUP(paces_deinit) struct paces paces = {0};
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < jobs[i].definition.trigger_count; k++)
             add_upstream_jobs(&paces, &jobs[i].definition.triggers[k]);
@@ -198,7 +172,6 @@ int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct se
     RETURN_IF_ERROR(measure_all(&paces, session));
     for (size_t i = 0; i < count; i++) {
         warn_if_too_low(&paces, &jobs[i].definition);
-        explain_kinds(&paces, &jobs[i].definition, count == 1);
         warn_of_inputs(&paces, &jobs[i].definition);
     }
     return COMMAND_DONE;

@@ -153,7 +153,7 @@ class OneNode(fleet_case.FleetCase):
         second = self.node.ask("retry", failed, "--chain")
         self.assertEqual(outcomes(second), {"ship": "ok"})
         self.assertEqual(self.node.run("logs", second["run"]).stdout, self.node.run("logs", failed).stdout)
-        why = self.node.ask("why", "test", "--at", self.node.ended("test", "ok")[0]["due"])
+        why = self.node.ask("why", "test", self.node.ended("test", "ok")[0]["due"])
         given = self.node.run("logs", failed).stdout.split()[0]
         self.assertEqual([(item["name"], item["value"], item["from"]) for item in why["inputs"]],
                          [("ID", given, "build.id")])
@@ -318,13 +318,13 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         left_out = next(other.name for other in self.nodes if other.name != "bert")
         node.add("some", "--every", "30d", *each, "--not-node", left_out,
                  "--shell", "test $KATYDID_NODE != bert -o $KATYDID_CAUSE = retry")
-        self.assertIn("waits for the whole run", node.run("add", "each", *fleet.USER, "--after", "some", *each, "--", "true").stderr)
+        node.add("each", "--after", "some", *each, "--", "true")
         node.add("end", "--after", "each", "--", "true")
         for other in self.nodes:
             fleet.wait_until(lambda: any(job["name"] == "end" for job in other.ask("jobs")), 20, "the job has arrived")
         node.run("run", "some", "--wait", status=fleet.FAILED)
         runs = lambda job: [run["outcome"] for run in node.ask("runs", job)["items"]]
-        self.assertEqual(runs("each"), [])
+        fleet.wait_until(lambda: runs("each") == ["skipped"], 20, "every node has run or skipped its task")
         node.run("retry", "some", "--wait")
         fleet.wait_until(lambda: runs("each") == runs("end") == ["ok"], 20, "the original run is complete")
         third = next(other.name for other in self.nodes if other.name not in ("bert", left_out))

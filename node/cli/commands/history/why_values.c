@@ -67,7 +67,7 @@ static void add_inputs(struct search *search, const struct control_run *row)
     const bool is_retry = control_run_is_retry(row);
     for (size_t i = 0; definition && definition->input_count && i < definition->trigger_count; i++) {
         const struct upstream_runs_query query = {definition, i, &row->root, row->due_ms,
-                                                  .node = row->is_per_node ? row->node : NULL};
+                                                  row->is_per_node ? row->node : NULL};
         struct upstream_runs upstream;
         if (definition->triggers[i].kind != DEFINITION_AFTER ||
             !(is_retry || (row->trigger == trigger_id_at(definition, i).number && row->trigger_text[0])))

@@ -241,8 +241,7 @@ static void print_dot_vertex(const struct vertex *vertex)
     const struct definition *definition = vertex->job ? vertex->job->definition : NULL;
     const bool is_bad = vertex->job ? health_is_bad(vertex->job->health) : is_missing(vertex);
     printf("  \"%s\" [label=\"%s", name, name);
-    if (!definition || definition->trigger_count != 1 ||
-        !definition->triggers[0].job_count) { // otherwise the edges say when it runs
+    if (!definition || definition->trigger_count != 1) { // otherwise the edges say when it runs
         printf("\\n");
         print_escaped(when_of(vertex));
     } else if (definition->triggers[0].job_count > 1) {

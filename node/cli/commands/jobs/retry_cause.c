@@ -7,7 +7,6 @@
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
-#include "node/cli/client/job_graph.h"
 #include "node/cli/client/result_fields.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/client/verified_nodes.h"
@@ -257,16 +256,10 @@ static int copy_upstream(struct repeat *repeat)
     // A join that was given up can only be completed by upstream runs that came later
     const bool is_given_up =
         reason_code(run->reason) == REASON_JOIN_GIVEN_UP || reason_code(run->reason) == REASON_JOIN_FORGOTTEN;
-    CLEANUP(graph_deinit) struct graph graph = {0};
-    if (repeat->target_count)
-        RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
     const struct upstream_runs_query query = {
         &repeat->session.view.signed_.definition,
-        trigger_position(&repeat->session.view.signed_.definition, run->trigger),
-        &run->root,
-        is_given_up ? 0 : MAX_OF(run->due_ms, run->ended_ms),
-        repeat->node,
-        &graph};
+        trigger_position(&repeat->session.view.signed_.definition, run->trigger), &run->root,
+        is_given_up ? 0 : MAX_OF(run->due_ms, run->ended_ms), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
     int64_t ended_ms = 0;

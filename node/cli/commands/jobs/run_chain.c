@@ -161,8 +161,7 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
 {
     const struct definition *definition = job->definition;
     const struct definition_trigger *trigger = &definition->triggers[index];
-    const struct upstream_runs_query query = {definition, index, &ended->result.root,
-                                              .until_ms = clock_wall_ms()};
+    const struct upstream_runs_query query = {definition, index, &ended->result.root, clock_wall_ms(), NULL};
     struct print_text *note = &chain->notes[job - chain->graph.jobs];
     struct step step = {.job = job,
                         .occurrence = {.incarnation = definition->incarnation,

@@ -6,11 +6,15 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
-#include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/run_outcome.h"
 
 #include <stdlib.h>
+
+bool completions_is_per_node(const struct completions_item *item)
+{
+    return item->is_summary || run_target_of(&item->occurrence.target) != RUN_ANY_NODE;
+}
 
 bool completions_is_hook(const struct trigger_sources *sources, const char *name)
 {
@@ -31,23 +35,15 @@ bool completions_is_final(const struct trigger_sources *sources, const struct co
                                                        .ended_ms = item->result.ended_ms});
 }
 
-bool completions_follows_task(const struct jobs *jobs, const struct job *downstream, const char *upstream)
-{
-    const struct job *job = downstream->spec.is_per_node ? jobs_find_present(jobs, upstream) : NULL;
-    return job && job->spec.is_per_node && jobs_runs_on(jobs, job, &jobs->self->id) &&
-           upstream_is_node_by_node(jobs_definition(jobs, downstream), jobs_definition(jobs, job));
-}
-
 bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
                              const struct completions_item *item)
 {
-    if (!downstream->spec.is_per_node || run_target_of(&item->occurrence.target) == RUN_ANY_NODE)
-        return run_target_of(&item->occurrence.target) == RUN_ANY_NODE &&
-               !completions_follows_task(sources->jobs, downstream, item->occurrence.job);
-    const struct job *job = jobs_find_present(sources->jobs, item->occurrence.job);
-    return !job || !job->spec.is_per_node || // no summary will come
-           upstream_is_node_by_node(jobs_definition(sources->jobs, downstream),
-                                    jobs_definition(sources->jobs, job));
+    const struct job *job =
+        downstream->spec.is_per_node ? jobs_find(sources->jobs, item->occurrence.job) : NULL;
+    if (run_target_of(&item->occurrence.target) != RUN_ANY_NODE)
+        return downstream->spec.is_per_node;
+    return !job || !job->row || !job->spec.is_per_node ||
+           !jobs_runs_on(sources->jobs, job, &sources->self->id);
 }
 
 static bool is_named(const struct definition *definition, const char *downstream, const char *job,
@@ -71,7 +67,8 @@ static void init_span(struct completions_view *view, const struct trigger_source
     const int64_t earliest_ms = cause_earliest_ms(sources->jobs, job);
     *view = (struct completions_view){.results = base_alloc(span.end - span.first + 1, sizeof *view->results),
                                       .items = base_alloc(span.end - span.first + 1, sizeof *view->items),
-                                      .jobs = sources->jobs};
+                                      .jobs = sources->jobs,
+                                      .is_per_node = job->spec.is_per_node};
     for (size_t i = span.first; i < span.end; i++) {
         const struct completions_item *item = store->items[i];
         bool of_hook = completions_is_hook(sources, item->occurrence.job);
@@ -148,41 +145,6 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     for (size_t i = 0; i < ret->count; i++)
         chosen[i] = view->results[ret->chosen[i]];
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
-}
-
-// Returns the request that limits the downstream run of a task to some nodes, or zero.
-static struct hash request_of(const struct upstream_trigger *of, const struct jobs *jobs,
-                              const struct completions_item *task)
-{
-    const struct upstream_result *result = &task->result;
-    const struct attempts_key key = attempts_key_of(&task->occurrence, task->occurrence.due_ms);
-    const struct hash cause = upstream_single_cause(of->trigger->outcome, result);
-    if (of->trigger->all) // a join has one run per key, so only the request that began the chain limits it
-        return !of->window && hash_equal(&result->root.request, &result->root.cause) ? result->root.request
-                                                                                     : (struct hash){{0}};
-    return hash_equal(&cause, &result->round.hash) && placement_find_request(jobs, &key)
-               ? key.cause
-               : result->root.request;
-}
-
-struct ledger_root completions_derive_root(const struct upstream_trigger *of,
-                                           const struct completions_view *view, const size_t *chosen,
-                                           size_t count)
-{
-    struct ledger_root root = upstream_key_of(of, &view->results[chosen[0]]).root;
-    bool is_local = false;
-    root.request = (struct hash){{0}};
-    if (of->trigger->all) // whichever results have completed it
-        root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
-    for (size_t i = 0; i < count; i++) {
-        const struct completions_item *item = view->items[chosen[i]];
-        if (run_target_of(&item->occurrence.target) == RUN_ANY_NODE)
-            continue;
-        is_local |= ledger_root_is_local(&item->result.root);
-        root.request = ledger_root_is_targeted(&root) ? root.request : request_of(of, view->jobs, item);
-    }
-    ledger_root_set_local(&root, is_local);
-    return root;
 }
 
 int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)

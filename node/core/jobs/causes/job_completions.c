@@ -192,7 +192,10 @@ bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_item *item)
 {
     const char *job = item->occurrence.job;
-    return is_wanted(downstream, job, completions_is_hook(sources, job), item->result.status);
+    // A node that follows summaries needs an unsuccessful one too, to skip its task (dependency_trigger.c)
+    const bool may_skip = item->is_summary && downstream->job->spec.is_per_node;
+    return is_wanted(downstream, job, completions_is_hook(sources, job), item->result.status) ||
+           (may_skip && is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK));
 }
 
 static bool was_awaited(const struct trigger_sources *sources, const char *job, enum ledger_status status)
@@ -428,7 +431,7 @@ static bool follows_tasks(struct trigger_sources *sources, const struct completi
            is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK);
 }
 
-// Returns true if this node's task may have ended otherwise than the tasks of other nodes, and
+// Returns true if this node's task, or a summary, may have ended otherwise than the tasks of other nodes, and
 // a per-node job follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds
 // on all nodes alike, unless it finds a task that lags behind the others.
 static bool may_leave_task_open(struct trigger_sources *sources, const struct event_row *row)
@@ -505,7 +508,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
         fields.result.status = LEDGER_OPEN;
     if ((completions_is_awaited(sources, fields.occurrence.job, fields.result.status) ||
          was_awaited(sources, fields.occurrence.job, fields.result.status) ||
-         (is_task && may_leave_task_open(sources, row))) &&
+         (completions_is_per_node(&fields) && may_leave_task_open(sources, row))) &&
         !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);
 }

@@ -10,8 +10,8 @@
 //                 +--> offered to the owners and replicas of downstream jobs (completion_delivery.h)
 //
 // Each run is one completion, even if its result is part of a coalesced range. A run with several tasks
-// counts when its own result or its summary arrives (job/run_record.h). A job may instead follow it node
-// by node.
+// counts when its own result or its summary arrives (job/run_record.h). The exception is a job on every
+// node that depends on another such job: on a node that runs both, it follows that node's task.
 //
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at
 // least once, under one occurrence id. A failure that will be retried does not count as a completion.
@@ -97,6 +97,7 @@ struct completions_view {            // the completions relevant to one downstre
     const struct completions_item **items; // owned
     size_t count;
     const struct jobs *jobs; // borrowed
+    bool is_per_node;        // the downstream job runs on every node
 };
 
 struct completions_found { // a run that upstream results have triggered, and the results that triggered it
@@ -107,6 +108,8 @@ struct completions_found { // a run that upstream results have triggered, and th
 };
 
 void completions_deinit(struct completions *store);
+// Returns true if the item is a task or the summary of a per-node job.
+bool completions_is_per_node(const struct completions_item *item);
 
 // Returns the occurrence, outcome and attempt of a result or skip record as an item that owns nothing.
 struct completions_item completions_item_of(const struct event_row *row);
@@ -140,9 +143,9 @@ void completions_refresh(struct trigger_sources *sources); // rebuilds the downs
 bool completions_is_hook(const struct trigger_sources *sources, const char *name);
 // Returns true if the upstream result is final, and false if it is a failure that will be retried.
 bool completions_is_final(const struct trigger_sources *sources, const struct completions_item *item);
-// Returns true if `downstream` follows this node's task of `upstream`; see upstream_is_node_by_node().
-bool completions_follows_task(const struct jobs *jobs, const struct job *downstream, const char *upstream);
-// Returns true if `downstream` goes by this record: by this node's task, or else by the whole run.
+// Returns true if `downstream`, as it runs on this node, goes by this record of the upstream run: by this
+// node's task if both jobs run on every node and this one is among them, and otherwise by the result of the
+// whole run.
 bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
                              const struct completions_item *item);
 
@@ -163,11 +166,6 @@ struct upstream_trigger completions_trigger(const struct trigger_sources *source
 // combined with other results if the trigger waits for several jobs. Returns false if no run is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret);
-// Returns the root of the run that follows the results at the indexes `chosen` of the view. A run that
-// follows tasks inherits their nodes.
-struct ledger_root completions_derive_root(const struct upstream_trigger *of,
-                                           const struct completions_view *view, const size_t *chosen,
-                                           size_t count);
 // Returns the wall time at which the last of the results that trigger the run ended.
 int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found);
 

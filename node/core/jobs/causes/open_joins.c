@@ -12,6 +12,7 @@
 #include "node/core/jobs/causes/backlog.h"
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/causes/local_cause.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -157,22 +158,22 @@ void joins_update_after(struct trigger_sources *sources, const char *upstream)
 
 // --- what a join waits for ---
 
-// Returns true if the chain may have begun with a file change or a boot on another node: the join follows
-// tasks of this node, which has none in that chain.
+// Returns true if the chain may have begun with a file change or a boot, and nothing shows that it did so on
+// this node: neither the task that began it, nor a result of an upstream job that follows that task.
 static bool is_foreign(const struct pass *pass, const struct join_key *key)
 {
-    const struct jobs *jobs = pass->sources->jobs;
-    bool may_be_foreign = false;
-    for (size_t i = 0; !key->key.root.time_ms && i < pass->of.trigger->job_count; i++) {
-        const bool is_own = completions_follows_task(jobs, pass->job, pass->of.trigger->jobs[i]);
-        if (is_own && has_part(key, i))
+    const struct node_id *self = &pass->sources->self->id;
+    bool may_be_local = false;
+    for (size_t i = 0;
+         pass->job->spec.is_per_node && !key->key.root.time_ms && i < pass->of.trigger->job_count; i++) {
+        const struct definition_trigger single = {
+            .kind = DEFINITION_AFTER, .jobs = &pass->of.trigger->jobs[i], .job_count = 1};
+        const struct job *origin = local_cause_find_origin(pass->sources->jobs, pass->job, &single, self);
+        if (origin && (has_part(key, i) || local_cause_has_task(origin, &key->key.root.cause, self)))
             return false;
-        may_be_foreign |= is_own;
+        may_be_local |= origin != NULL;
     }
-    for (size_t i = 0; may_be_foreign && i < jobs->count; i++)
-        for (uint16_t k = 0; jobs->items[i]->spec.is_per_node && k < jobs->items[i]->trigger_count; k++)
-            may_be_foreign &= !cause_is_known(pass->sources, jobs->items[i], k, &key->key.root.cause);
-    return may_be_foreign;
+    return may_be_local;
 }
 
 // Returns true if `upstream` has a due time in the key's window, later than the join's definition.

@@ -79,10 +79,6 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
     } else {
         const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
         root.time_ms = event ? stamp_wall_ms(event->stamp) : 0;
-        const enum definition_trigger_kind kind = run_version_trigger_kind(sources->jobs, job, key);
-        if (job->spec.is_per_node)
-            ledger_root_set_local(&root, kind == DEFINITION_FILE || kind == DEFINITION_BOOT ||
-                                             kind == DEFINITION_STREAM);
     }
     return root;
 }

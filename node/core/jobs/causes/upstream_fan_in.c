@@ -204,18 +204,6 @@ bool upstream_cause(const struct upstream_trigger *of, const struct upstream_res
     return true;
 }
 
-bool upstream_is_node_by_node(const struct definition *downstream, const struct definition *upstream)
-{
-    char job[NAME_JOB_SIZE];
-    if (downstream->spread != DEFINITION_SPREAD_ALL || upstream->spread != DEFINITION_SPREAD_ALL)
-        return false;
-    name_join_job(upstream->namespace_name, upstream->name, job);
-    for (size_t i = 0; i < downstream->input_count; i++)
-        if (strcmp(downstream->inputs[i].job, job) == 0)
-            return true;
-    return definition_selects_subset(downstream, upstream);
-}
-
 bool upstream_gives_files(const struct definition *downstream, const char *job)
 {
     const char *rest = text_after(job, downstream->namespace_name);

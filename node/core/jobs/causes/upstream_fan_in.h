@@ -81,10 +81,6 @@ size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_
 bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
                     struct hash *ret_cause) WARN_UNUSED;
 
-// Returns true if each node of `downstream` follows its own task of `upstream`, and false if all wait for the
-// whole run. The former needs both jobs on every node, and a downstream job that takes values from those
-// tasks or whose selector implies the upstream one. Labels play no part, so all nodes agree.
-bool upstream_is_node_by_node(const struct definition *downstream, const struct definition *upstream);
 // Returns true if `downstream` takes the files that `job` collects. Files never leave their namespace.
 bool upstream_gives_files(const struct definition *downstream, const char *job);
 

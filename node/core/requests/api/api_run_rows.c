@@ -276,7 +276,6 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
                               .root_request = due->key.due_ms && placement_find_request(api->jobs, &due->key)
                                                   ? due->key.cause
                                                   : due->root.request,
-                              .root_scope = due->root.scope,
                               .is_task = due->is_task,
                               .task_number = spread_task_of(&due->key.target).number,
                               .task_text = "",

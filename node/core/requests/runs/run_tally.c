@@ -10,6 +10,8 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/local_cause.h"
+#include "node/core/jobs/causes/targeted_chain.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
@@ -133,10 +135,8 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
     // A job that waits for a failure starts only on the nodes where that happened.
     return (struct firing){
         at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
-        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK &&
-                !ledger_root_is_local(&row->root)
-            ? ON_ALL_NODES
-            : ON_ONE_NODE};
+        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK ? ON_ALL_NODES
+                                                                                           : ON_ONE_NODE};
 }
 
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)
@@ -203,17 +203,22 @@ static struct node_id *find_expected(const void *context, const struct history_i
             return NULL;
         reach.definition = definition = selecting.definition;
     }
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger =
+        run_version_init_trigger(&version, ingest->jobs, job, &run->key);
+    const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
 
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
-
+            !(may_be_local && local_cause_find_origin(ingest->jobs, job, trigger, &node->id)) &&
             fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(ingest->fleet, node) && directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(ingest->jobs, &run->key, &node->id) &&
-            (!targeted || !targeted->body.target_count ||
-             node_id_is_among(&node->id, targeted->body.targets, targeted->body.target_count)))
+            (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
+             targeted_chain_includes(ingest->jobs, &run->root, job,
+                                     run_version_is_of_schedule(job, &run->key) ? trigger : NULL, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }

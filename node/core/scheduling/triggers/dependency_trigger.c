@@ -7,6 +7,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/targeted_chain.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -249,7 +250,7 @@ static bool has_other_run(const struct schedule *schedule, const struct upstream
     return false;
 }
 
-// Records that this node's task has not been triggered, because the upstream task that it follows
+// Records that this node's task has not been triggered, because the upstream task or summary that it follows
 // has not succeeded. The run would otherwise wait for this node until its window closes. The record is
 // provisional (attempts_is_provisional), so the task still starts after a retry, or a backfill that completes
 // its join.
@@ -257,7 +258,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
                              const struct completions_view *view, size_t index)
 {
     const struct upstream_result *result = &view->results[index];
-    if (run_target_of(&view->items[index]->occurrence.target) == RUN_ANY_NODE ||
+    if (!view->is_per_node || !completions_is_per_node(view->items[index]) ||
         of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || upstream_fits(of->trigger, result->status) ||
         !upstream_is_named(of->trigger, job->name, result->job, result->is_hook) ||
         result->ended_ms <= window_start_ms(schedule, job, of->index))
@@ -280,7 +281,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     const struct ledger_skip skip = {.count = 1,
                                      .status = LEDGER_SKIPPED,
                                      .reason = reason.packed,
-                                     .root = completions_derive_root(of, view, &index, 1)};
+                                     .root = targeted_chain_root(of, view, &index, 1)};
     schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 

@@ -418,7 +418,7 @@ static void rewired_chain_records_a_node_that_followed_the_whole_run(void **stat
     scenario_until(sim, "2026-09-22 01:10:00");
     return_third(sim);
     assert_int_equal(pack_status(sim->nodes[2]), LEDGER_MISSED);
-    assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OK);
+    assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
     scenario_end(sim);
 }
 
@@ -478,8 +478,8 @@ static void missed_task_outlasts_its_request_and_upstream_job(void **state)
         return_third(sim);
         assert_int_equal(pack_status(sim->nodes[2]), LEDGER_MISSED);
         if (!is_late) // later on, `seal` also follows the daily runs
-            assert_int_equal(scenario_starts(sim, "seal"), 2);
-        assert_int_equal(pack_status(sim->nodes[0]), is_late ? LEDGER_OPEN : LEDGER_OK);
+            assert_int_equal(scenario_starts(sim, "seal"), 1);
+        assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
         scenario_end(sim);
     }
 }
@@ -523,7 +523,7 @@ static void single_job_ends_the_limit_to_requested_nodes(void **state)
     scenario_end(sim);
 }
 
-// `dump` does not run on the first node, so all nodes of `pack` follow its whole run. `pack` does not run on
+// `dump` does not run on the first node, which follows its summaries. `pack` does not run on
 // `not_node`.
 static struct sim *begin_on_other_nodes(const char *work, const char *not_node)
 {
@@ -544,7 +544,7 @@ static void retry_finishes_a_chain_on_other_nodes(void **state)
     (void)state;
     for (size_t is_left_out = 0; is_left_out < 2; is_left_out++) {
         struct sim *sim = begin_on_other_nodes("failing-node=2", is_left_out ? "n2" : NULL);
-        assert_int_equal(scenario_starts(sim, "pack"), 0);
+        assert_int_equal(scenario_starts(sim, "seal"), 1);
         retry_dump(sim);
         assert_finished(sim, 3 - is_left_out, 3, 1);
         retry_dump(sim);
