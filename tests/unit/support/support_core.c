@@ -359,7 +359,7 @@ static void compile(struct trigger_state *slot, const struct definition *definit
         FORCE(slot->block_step_ms) = (uint32_t)of->period_ms;
     int outcome = due_open(definition, trigger, zone_utc(), &FORCE(slot->compiled), &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(definition, zone_utc(), &FORCE(slot->blackout), &error);
+        outcome = due_open_limits(definition, zone_utc(), &FORCE(slot->blackout), &error);
     assert(outcome != DUE_REFUSED);
 }
 

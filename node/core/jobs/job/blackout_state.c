@@ -23,30 +23,10 @@ struct reason blackout_explain(const struct job *job, int64_t at_ms)
     return reason_make(is_longer ? REASON_BLACKOUT_UNTIL_AT_LEAST : REASON_BLACKOUT_UNTIL, end_ms);
 }
 
-int blackout_open(const struct definition *definition, const struct zone *zone, struct blackout **ret,
-                  struct trigger_error *ret_error)
-{
-    struct due *limits;
-    int outcome = due_open_limits(definition, zone, &limits, ret_error);
-    if (outcome)
-        return outcome;
-    *ret = base_alloc(1, sizeof **ret);
-    (*ret)->limits = limits;
-    return 0;
-}
-
-void blackout_free(struct blackout *blackout)
-{
-    if (!blackout)
-        return;
-    due_free(blackout->limits);
-    free(blackout);
-}
-
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms)
 {
-    const struct blackout *blackout = trigger < job->trigger_count ? job->triggers[trigger].blackout : NULL;
-    return blackout ? due_limit(blackout->limits, at_ms) : NULL;
+    const struct due *blackout = trigger < job->trigger_count ? job->triggers[trigger].blackout : NULL;
+    return blackout ? due_limit(blackout, at_ms) : NULL;
 }
 
 const char *blackout_reason_in(struct self *self, const struct definition *definition, int64_t at_ms)
@@ -64,5 +44,5 @@ const char *blackout_reason_in(struct self *self, const struct definition *defin
 
 int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms)
 {
-    return state->blackout ? due_blackout_end_ms(state->blackout->limits, at_ms) : 0;
+    return state->blackout ? due_blackout_end_ms(state->blackout, at_ms) : 0;
 }

@@ -2,12 +2,11 @@
 //
 // Blackouts and the bounds `not_before` and `not_after` are part of the definition. For calendar triggers the
 // affected due times are known in advance (calendar/due_times.h, scheduler/misfire_catch_up.h). Other
-// triggers can fire at any time, so this module compiles the blackouts and bounds for each of them, to be
-// checked when it fires. scheduler/blackout_skip.h handles events that fall in a blackout.
+// triggers can fire at any time, so the blackouts and bounds are compiled for each of them, to be
+// checked when it fires. triggers/dropped_causes.h handles events that fall in a blackout.
 #ifndef NODE_CORE_JOBS_JOB_BLACKOUT_STATE_H
 #define NODE_CORE_JOBS_JOB_BLACKOUT_STATE_H
 
-#include "node/core/jobs/job/schedule_cursor.h"
 #include "proto/base/base.h"
 #include "proto/reason/reason.h"
 
@@ -17,21 +16,6 @@ struct self;
 struct trigger_state;
 struct trigger_error;
 struct zone;
-
-struct blackout {       // blackout state of one non-calendar trigger
-    struct due *limits; // owned
-    // Why the latest events are being skipped. Consecutive events skipped for this reason are recorded
-    // together (scheduler/blackout_skip.c).
-    const char *reason;
-    struct skip_range range;
-    int64_t write_ms; // wall time at which the range is written next
-};
-
-// Compiles the job's blackouts and bounds. Returns 0, DUE_REFUSED with `ret_error` set, or DUE_NO_CALENDAR if
-// the job has none.
-int blackout_open(const struct definition *definition, const struct zone *zone, struct blackout **ret,
-                  struct trigger_error *ret_error) WARN_UNUSED;
-void blackout_free(struct blackout *blackout); // accepts NULL
 
 // Returns the reason why the trigger may not start a run at `at_ms`, or NULL if it may.
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms);

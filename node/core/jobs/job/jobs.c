@@ -65,7 +65,7 @@ void jobs_compile_trigger(struct job *job, const struct definition *definition, 
     OWN(state, end_period_ms) = trigger->from_end ? (int64_t)trigger->period_ms : 0;
     int outcome = due_open(&effective, position, zone, &OWN(state, compiled), &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(&effective, zone, &OWN(state, blackout), &error);
+        outcome = due_open_limits(&effective, zone, &OWN(state, blackout), &error);
     if (outcome == DUE_REFUSED || !jobs_compile_join(definition, state, zone, &error))
         jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, position + 1u, error.text).packed);
 }
@@ -73,7 +73,7 @@ void jobs_compile_trigger(struct job *job, const struct definition *definition, 
 void jobs_clear_trigger(struct trigger_state *state)
 {
     due_free(state->compiled);
-    blackout_free(state->blackout);
+    due_free(state->blackout);
     if (state->join)
         trigger_free(state->join->window);
     free(state->join);

@@ -56,7 +56,7 @@ struct trigger_state {
     WRITTEN_BY(jobs, int64_t, end_period_ms);
     // Owned; the compiled calendar, or NULL if there is none or it is invalid
     WRITTEN_BY(jobs, struct due *, compiled);
-    WRITTEN_BY(jobs, struct blackout *, blackout); // owned; blackouts of a non-calendar trigger, or NULL
+    WRITTEN_BY(jobs, struct due *, blackout); // owned; blackouts of a non-calendar trigger, or NULL
     // Owned; NULL for other triggers, and while the job's zone is missing
     WRITTEN_BY(jobs, struct trigger_join *, join);
     WRITTEN_BY(schedule_cursor, struct cursor, cursor);

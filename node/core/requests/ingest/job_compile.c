@@ -138,7 +138,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         OWN(state, block_step_ms) = block_step_ms(trigger_by_number(definition, i));
         jobs_compile_trigger(job, definition, state, zone);
         if (state->compiled || state->blackout)
-            due_set_meter(state->compiled ? state->compiled : state->blackout->limits, steps);
+            due_set_meter(state->compiled ? state->compiled : state->blackout, steps);
     }
     zone_agreement_apply(ingest->jobs, job);
 }

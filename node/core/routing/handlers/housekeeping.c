@@ -19,7 +19,6 @@
 #include "node/core/routing/handlers/stall_detection.h"
 #include "node/core/scheduling/alerts/health_report.h"
 #include "node/core/scheduling/alerts/quiet_jobs.h"
-#include "node/core/scheduling/scheduler/blackout_skip.h"
 #include "node/core/scheduling/scheduler/fanout.h"
 #include "node/core/scheduling/scheduler/live_run_reports.h"
 #include "node/core/scheduling/scheduler/path_warning.h"
@@ -161,7 +160,6 @@ static void maintain_job(struct core *core, struct job *job)
     schedule_expire(&core->schedule, job);
     fanout_advance(&core->schedule, job);
     schedule_send_definition(&core->schedule, job);
-    lower(&next_ms, blackout_skip_maintain(&core->schedule, job));
     core->round.is_busy = core->round.is_busy || is_job_busy(core, job);
     if (job->row && has_expired_terms(core, job))
         jobs_update(&core->ingest, job->row);

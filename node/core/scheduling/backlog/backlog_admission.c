@@ -12,7 +12,6 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/replication/catch_up_turns.h"
 #include "node/core/scheduling/backlog/backlog_review.h"
-#include "node/core/scheduling/scheduler/blackout_skip.h"
 #include "node/core/scheduling/scheduler/concurrency_policy.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/queue_admission.h"
@@ -320,7 +319,7 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);
     if ((row->stamp < pass->relaxed_since && skip_by_former_limits(pass, row)) ||
-        (pass->state && blackout_skip_check(schedule, job, pass->state->trigger, at_ms)))
+        (pass->state && dropped_by_blackout(schedule, job, pass->state->trigger, at_ms)))
         return leaves(BACKLOG_DROPPED);
     if (is_throttled(pass, row))
         return count_row(pass, row);
@@ -514,10 +513,13 @@ static bool is_in_line(const struct backlog_lane *lane)
 void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t removed, bool is_deleted,
                           bool may_continue)
 {
-    const struct ledger_skip skip = dropped_end_outcome(is_deleted, job->spec.is_paused);
+    const struct ledger_skip skip = {.status = is_deleted            ? LEDGER_CANCELLED
+                                               : job->spec.is_paused ? LEDGER_SKIPPED
+                                                                     : LEDGER_MISSED,
+                                     .reason = is_deleted ? REASON_CONST(JOB_DELETED)
+                                                          : REASON_CONST(TRIGGERS_EDITED)};
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
     dropped_end_schedule(schedule, job);
-    blackout_skip_flush(schedule, job);
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (removed >> i & 1)
             joins_end(schedule->sources, job, i, &skip);

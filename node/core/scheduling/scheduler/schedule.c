@@ -117,7 +117,7 @@ static void claim_interval(struct schedule *schedule, struct job *job, struct tr
     struct ledger_claim fields = {.count = 1};
     int64_t *due_ms = &fields.occurrence.due_ms;
     const int64_t wall_ms = schedule->self->wall_ms;
-    const struct due *limits = state->blackout ? state->blackout->limits : NULL;
+    const struct due *limits = state->blackout;
     const uint64_t limit = limits ? due_search_limit(limits) : 0;
     while (fixed_delay_due_ms(schedule->jobs, job, state, due_ms) &&
            schedule_claim_time_ms(schedule, job, state) <= wall_ms) {

@@ -24,8 +24,10 @@ int64_t dropped_until_ms(const struct trigger_state *state);
 // Counts a cause that arose at wall time `at_ms`, unless it may have run on another node. Pass each cause
 // once, in ascending order, and none that dropped_until_ms() covered before the scan.
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
-// Returns the status and reason for a cause that still had no run when the job's schedule ended.
-struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused);
+// Returns true if a blackout, or the job's start or end date, excludes a cause from wall time `at_ms`, and
+// counts it once. Every owner decides alike, because the cause's own time counts. One record covers the whole
+// blackout: it is written after a minute, ever more rarely as it grows, and at the end.
+bool dropped_by_blackout(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
 
 // Writes the skip record if it is due. Call after each scan.
 void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger);

@@ -101,7 +101,7 @@ static struct trigger_state limits_of(const struct definition *definition)
 {
     struct trigger_state slot = {0};
     struct trigger_error error;
-    assert_int_equal(blackout_open(definition, zone_utc(), &FORCE(slot.blackout), &error), 0);
+    assert_int_equal(due_open_limits(definition, zone_utc(), &FORCE(slot.blackout), &error), 0);
     return slot;
 }
 
@@ -130,14 +130,14 @@ static void open_fails_without_valid_time_limits(void **state)
     (void)state;
     struct definition definition = support_definition("backup");
     struct trigger_error error;
-    struct blackout *none = NULL;
+    struct due *none = NULL;
     definition.triggers = &on_boot;
-    assert_int_equal(blackout_open(&definition, zone_utc(), &none, &error), DUE_NO_CALENDAR);
+    assert_int_equal(due_open_limits(&definition, zone_utc(), &none, &error), DUE_NO_CALENDAR);
     assert_null(none);
     const struct definition_blackout wrong = {.expression = "61 * * * *", .length_ms = MINUTE_MS};
     definition.blackouts = &wrong;
     definition.blackout_count = 1;
-    assert_int_equal(blackout_open(&definition, zone_utc(), &none, &error), DUE_REFUSED);
+    assert_int_equal(due_open_limits(&definition, zone_utc(), &none, &error), DUE_REFUSED);
     assert_true(error.text[0]);
 }
 

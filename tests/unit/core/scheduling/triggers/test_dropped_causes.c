@@ -1,7 +1,7 @@
-// test_blackout_skip.c - tests that events during a blackout start no runs and are recorded as one skipped
+// test_dropped_causes.c - tests that events during a blackout start no runs and are recorded as one skipped
 // range.
-#include "node/core/scheduling/scheduler/blackout_skip.h"
 #include "node/core/scheduling/scheduler/suspension_skips.h"
+#include "node/core/scheduling/triggers/dropped_causes.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 #include "tests/unit/support/support_force.h"
@@ -36,7 +36,7 @@ static bool is_skipped_at(struct job *job, int64_t minute)
 {
     int64_t at_ms = SUPPORT_WALL_MS + minute * MINUTE_MS;
     support_core_advance(core, at_ms - core->self.wall_ms);
-    return blackout_skip_check(&core->schedule, job, 0, at_ms);
+    return dropped_by_blackout(&core->schedule, job, 0, at_ms);
 }
 
 static void assert_range(size_t at, const char *reason, int64_t first, int64_t last, uint64_t count)
@@ -65,21 +65,21 @@ static void range_is_written_after_a_minute_and_at_its_end(void **state)
     struct job *job = add_job();
     assert_true(is_skipped_at(job, 20));
     assert_true(is_skipped_at(job, 20)); // the same event again
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     assert_true(is_skipped_at(job, 21));
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_range(0, REASON_CONST(BLACKOUT), 20, 21, 2);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 21 * MINUTE_MS);
     assert_true(is_skipped_at(job, 22));
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     // A growing range is rewritten at increasing intervals
     assert_int_equal(core->ledger.writer.skip_count, 1);
     support_core_advance(core, HOUR_MS);
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_range(1, REASON_CONST(BLACKOUT), 20, 22, 3);
     support_core_advance(core, HOUR_MS);
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 2);
 }
 
@@ -91,7 +91,7 @@ static void different_reason_starts_a_new_range(void **state)
     assert_true(is_skipped_at(job, 25));
     assert_range(0, REASON_CONST(BEFORE_NOT_BEFORE), 5, 5, 1);
     support_core_advance(core, HOUR_MS);
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_range(1, REASON_CONST(BLACKOUT), 25, 25, 1);
 }
 
@@ -102,7 +102,7 @@ static void skips_of_previous_owner_are_not_recounted(void **state)
     FORCE(job->triggers[0].cursor.decided_ms) = SUPPORT_WALL_MS + 25 * MINUTE_MS;
     assert_true(is_skipped_at(job, 25));
     support_core_advance(core, HOUR_MS);
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 
@@ -113,9 +113,9 @@ static void former_owner_writes_no_skip_record(void **state)
     assert_true(is_skipped_at(job, 25));
     FORCE(job->ownership.role) = OWNER_STATE_NONE;
     support_core_advance(core, HOUR_MS);
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     FORCE(job->ownership.role) = OWNER_STATE_OWNER;
-    blackout_skip_maintain(&core->schedule, job);
+    dropped_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 
