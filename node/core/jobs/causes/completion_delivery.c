@@ -120,21 +120,12 @@ uint64_t completions_hand_over(struct trigger_sources *sources, const struct job
 void completions_offer_again(struct trigger_sources *sources, const struct job *job)
 {
     const struct completions *store = &sources->completions;
-    size_t left[LEDGER_OK + 1] = {0};
     completions_refresh(sources);
-    for (size_t pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < store->count; i++) {
-            const struct completions_item *item = store->items[i];
-            if (item->result.ended_ms <= sources->self->wall_ms - COMPLETIONS_WINDOW_MS ||
-                strcmp(item->occurrence.job, job->name) != 0)
-                continue;
-            // The first pass counts. The second offers the newest results of each outcome: as many as may
-            // start a run in an hour, and one more, which shows that the rate is exceeded.
-            if (pass == 0)
-                left[item->result.status]++;
-            else if (--left[item->result.status] <= store->rate_max)
-                completions_offer(sources, &item->record, buffer_view(&item->envelope));
-        }
+    for (size_t i = 0; i < store->count; i++) {
+        const struct completions_item *item = store->items[i];
+        if (item->result.ended_ms > sources->self->wall_ms - COMPLETIONS_WINDOW_MS &&
+            strcmp(item->occurrence.job, job->name) == 0)
+            completions_offer(sources, &item->record, buffer_view(&item->envelope));
     }
 }
 

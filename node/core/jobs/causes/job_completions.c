@@ -41,7 +41,6 @@ static void clear_downstreams(struct completions *store)
     name_index_deinit(&store->index);
     name_index_deinit(&store->replaced_index);
     store->downstream_count = store->replaced_count = 0;
-    store->rate_max = DEFINITION_RATE_DEFAULT;
 }
 
 void completions_deinit(struct completions *store)
@@ -120,8 +119,6 @@ void completions_refresh(struct trigger_sources *sources)
         struct job *job = sources->jobs->items[i];
         const struct definition *definition =
             job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
-        if (definition)
-            store->rate_max = MAX_OF(store->rate_max, definition->rate ? definition->rate : UINT32_MAX);
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
                 *APPEND(store->downstreams, store->downstream_count, store->downstream_capacity) =

@@ -85,7 +85,6 @@ struct completions {
     struct name_index index, replaced_index; // positions in those two lists, by upstream job
     // Lets the joins copy what they need of an upstream job's items
     void (*before_eviction)(struct trigger_sources *sources, const char *upstream);
-    uint32_t rate_max;            // the highest rate of the downstream jobs
     bool is_stale;                // the job table changed, so the downstream list must be rebuilt
     char (*woken)[NAME_JOB_SIZE]; // owned, sorted; see completions_wake()
     size_t woken_count, woken_capacity;
