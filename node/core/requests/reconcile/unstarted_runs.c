@@ -99,17 +99,6 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
                        take_turn(pass, job, &cause));
 }
 
-// Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.
-static bool is_recorder(const struct ingest *ingest, const struct owner_rank *rank)
-{
-    for (size_t i = 0; i < rank->count; i++) {
-        const struct directory_node *node = directory_find(&ingest->self->directory, &rank->nodes[i]);
-        if (!node || !fleet_is_old_peer(ingest->fleet, node))
-            return node_id_equal(&rank->nodes[i], &ingest->self->id);
-    }
-    return false;
-}
-
 // Opens the inquiries for which this peer is responsible. If all nodes of a per-node job were offline, they
 // are not ranked, because one that has just returned lacks the cause.
 static void examine(struct pass *pass, const struct job *job, struct expired cause)
@@ -130,7 +119,7 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     }
     if (!is_late)
         owner_rank(ingest->jobs, job, absent, count, &rank);
-    if (!is_late && !is_recorder(ingest, &rank))
+    if (!is_late && !node_id_equal(&rank.nodes[0], &ingest->self->id))
         return;
     cause.is_overtaken &= !count; // the outage is the better explanation
     if (is_late || count || !is_shared)
