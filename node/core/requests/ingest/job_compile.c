@@ -14,6 +14,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/state/time_zones.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/content/file_keeper.h"
@@ -164,7 +165,8 @@ static void start_cursor(const struct ingest *ingest, const struct job *job, str
 {
     const uint64_t since = jobs_since(job, state->trigger);
     const int64_t since_ms = ingest->self->is_ready || !is_ahead(ingest, since) ? stamp_wall_ms(since) : 0;
-    cursor_reset(state, MAX_OF(MAX_OF(since_ms, job->low_water_ms), trigger_past_join_ms(ingest, job)));
+    const int64_t earliest_ms = MIN_OF(cause_earliest_ms(ingest->jobs, job) - 1, ingest->self->wall_ms);
+    cursor_reset(state, MAX_OF(MAX_OF(since_ms, job->low_water_ms), earliest_ms));
     cursor_mark_written(state);
 }
 

@@ -6,18 +6,12 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/scheduling/scheduler/schedule.h"
-
-int64_t trigger_past_join_ms(const struct ingest *ingest, const struct job *job)
-{
-    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
-    int64_t joined_ms = job->spec.is_per_node && self ? directory_node_joined_ms(self) : 0;
-    return joined_ms > ingest->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, ingest->self->wall_ms);
-}
 
 void trigger_past_pass_over(struct ingest *ingest, struct job *job, struct trigger_state *state,
                             uint64_t since)
@@ -70,7 +64,7 @@ static void skip_voided(struct ingest *ingest, struct job *job, const struct tri
         if (record->kind == TABLE_RECORD_DEFINITION && !table_record_counts(record) &&
             record->stamp > job->spec.since && record->schedule_tag != job->spec.schedule_tag)
             from_ms = MIN_OF(from_ms, stamp_wall_ms(record->stamp));
-    from_ms = MAX_OF(MAX_OF(from_ms, job->low_water_ms), trigger_past_join_ms(ingest, job));
+    from_ms = MAX_OF(MAX_OF(from_ms, job->low_water_ms), cause_earliest_ms(ingest->jobs, job));
     if (from_ms >= state->cursor.decided_ms)
         return;
     struct trigger_state past = *state;

@@ -6,10 +6,6 @@
 
 struct ingest;
 
-// For a job that runs on every node, returns the time at which this node joined the fleet, since nothing was
-// due here before then. Returns 0 for other jobs. A join time in the future came from a wrong clock and is
-// ignored.
-int64_t trigger_past_join_ms(const struct ingest *ingest, const struct job *job);
 // Passes over the due times up to the stamp `since`, because the schedule did not apply on this node then.
 // The cursor is written at once, because after a restart nothing else shows that.
 void trigger_past_pass_over(struct ingest *ingest, struct job *job, struct trigger_state *state,
