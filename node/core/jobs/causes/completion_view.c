@@ -184,11 +184,3 @@ struct ledger_root completions_derive_root(const struct upstream_trigger *of,
     ledger_root_set_local(&root, is_local);
     return root;
 }
-
-int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)
-{
-    int64_t last_ms = 0;
-    for (size_t i = 0; i < found->count; i++)
-        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
-    return last_ms;
-}

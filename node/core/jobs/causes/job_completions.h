@@ -167,8 +167,6 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
 struct ledger_root completions_derive_root(const struct upstream_trigger *of,
                                            const struct completions_view *view, const size_t *chosen,
                                            size_t count);
-// Returns the wall time at which the last of the results that trigger the run ended.
-int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found);
 
 // Appends the item's signed record to the proof of a row of the backlog.
 void completions_save(const struct completions_item *item, struct buffer *out);

@@ -143,7 +143,10 @@ int64_t completions_triggered_ms(const struct trigger_sources *sources, const st
 {
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
-    return find_upstreams(sources, job, key, &view, &found) ? completions_last_end_ms(&view, &found) : 0;
+    int64_t last_ms = 0;
+    for (size_t i = find_upstreams(sources, job, key, &view, &found) ? found.count : 0; i-- > 0;)
+        last_ms = MAX_OF(last_ms, view.results[found.chosen[i]].ended_ms);
+    return last_ms;
 }
 
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,

@@ -106,23 +106,3 @@ bool inquiry_was_offline(const struct ingest *ingest, const struct node_id *node
            (fleet_is_offline(ingest->fleet, node) ||
             (member && member->confirmed_ms + ago_ms > ingest->self->now_ms));
 }
-
-enum ledger_status inquiry_expiry_status(const struct ingest *ingest, const struct job *job,
-                                         const struct inquiry_cause *cause)
-{
-    if (recovery_cancels_cause(ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
-        return LEDGER_CANCELLED;
-    const bool is_paused = job->spec.is_paused && job->suspension;
-    return is_paused && job->suspension->from_ms <= cause->expires_ms ? LEDGER_SKIPPED : LEDGER_MISSED;
-}
-
-struct node_id *inquiry_find_expected(const struct ingest *ingest, const struct ledger_occurrence *run,
-                                      const struct inquiry_cause *cause, size_t *ret_count)
-{
-    struct history_item row = {.incarnation = run->incarnation,
-                               .key = attempts_key_of(run, 0),
-                               .root = cause->root,
-                               .at_ms = cause->at_ms};
-    memcpy(row.job, run->job, sizeof row.job);
-    return tally_find_expected(ingest, &row, ret_count);
-}

@@ -54,13 +54,6 @@ bool inquiry_awaits_replica(const struct jobs *jobs, const struct job *job, int6
 bool inquiry_was_offline(const struct ingest *ingest, const struct node_id *node, int64_t at_ms);
 // Returns true if this node may have the only copy of an event or run request with this stamp.
 bool inquiry_may_be_undelivered(const struct ingest *ingest, uint64_t stamp);
-// Returns the outcome of a cause that has expired without a run: missed, cancelled, or skipped by the job's
-// present pause.
-enum ledger_status inquiry_expiry_status(const struct ingest *ingest, const struct job *job,
-                                         const struct inquiry_cause *cause);
-// Returns the nodes that owed a task in a run on every node. The caller frees the array.
-struct node_id *inquiry_find_expected(const struct ingest *ingest, const struct ledger_occurrence *run,
-                                      const struct inquiry_cause *cause, size_t *ret_count);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, REMOVED_RULE,
     SUMMARY_RULE, SUMMARY_SEARCH_RULE, RUN_RECORD_RULE, EXPIRED_RUN_RULE, OWN_TASKS_RULE, UPSTREAM_RULE,

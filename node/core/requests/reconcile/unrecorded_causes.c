@@ -16,12 +16,16 @@
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/core/requests/reconcile/reconciler.h"
+#include "node/core/requests/runs/run_tally.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/triggers/event_trigger.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/time_units.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
+
+#include <string.h>
 
 enum step { LOCAL_RUN, LOCAL_COUNT, PACING, FLEET_RUN, FLEET_COUNT };
 
@@ -91,10 +95,15 @@ static bool is_throttled_by_miss(const struct ingest *ingest, const struct job *
 static bool was_owed(const struct ingest *ingest, const struct job *job, const struct inquiry *inquiry)
 {
     const struct inquiry_cause *cause = inquiry->detail;
+    struct history_item run = {.incarnation = job->incarnation,
+                               .key = attempts_key_of(&inquiry->subject, 0),
+                               .root = cause->root,
+                               .at_ms = cause->at_ms};
     size_t count = 1;
+    memcpy(run.job, inquiry->subject.job, sizeof run.job);
     if (job->spec.is_per_node && run_target_of(&inquiry->subject.target) == RUN_ANY_NODE &&
         reason_code(inquiry->list) == REASON_EXPIRED_WHILE_OFFLINE)
-        free(inquiry_find_expected(ingest, &inquiry->subject, cause, &count));
+        free(tally_find_expected(ingest, &run, &count));
     return count > 0;
 }
 
@@ -260,8 +269,7 @@ static enum inquiry_next_step write_skip(struct ingest *ingest, const struct inq
     if (next != INQUIRY_ASK)
         return next;
     const bool is_lost = doubt.packed[0] && reason_class(inquiry->list) != REASON_CLASS_BLACKOUT;
-    const enum ledger_status excuse =
-        cause->expires_ms && job && job->row ? inquiry_expiry_status(ingest, job, cause) : LEDGER_MISSED;
+    const bool may_excuse = !is_lost && cause->expires_ms && job && job->row;
     struct ledger_skip skip = {.occurrence = inquiry->subject,
                                .root = cause->root,
                                .cause_record = cause_find_record(ingest->sources, &key),
@@ -270,10 +278,13 @@ static enum inquiry_next_step write_skip(struct ingest *ingest, const struct inq
                                .count = 1,
                                .status = is_lost ? LEDGER_LOST : cause->status,
                                .reason = is_lost ? doubt.packed : inquiry->list};
-    if (!is_lost && excuse != LEDGER_MISSED) {
-        skip.status = excuse;
-        skip.reason =
-            excuse == LEDGER_CANCELLED ? REASON_CONST(CANCELLED_BEFORE_START) : job->suspension->reason;
+    if (may_excuse && recovery_cancels_cause(ingest->schedule, job, stamp_of_wall_ms(cause->at_ms))) {
+        skip.status = LEDGER_CANCELLED;
+        skip.reason = REASON_CONST(CANCELLED_BEFORE_START);
+    } else if (may_excuse && job->spec.is_paused && job->suspension &&
+               job->suspension->from_ms <= cause->expires_ms) {
+        skip.status = LEDGER_SKIPPED;
+        skip.reason = job->suspension->reason;
     }
     const bool is_inferred =
         cause->origin == INQUIRY_EXPIRED || (cause->origin == INQUIRY_UNSEEN && job && job->spec.is_per_node);
