@@ -144,19 +144,6 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
     peer_query_fleet(api->ingest, answer, &query);
 }
 
-// Adds the lines that `katydid why` shows for a run with several tasks: when it was claimed and when it
-// ended. There is no start line, because only its tasks execute commands.
-static void add_fanout_lines(struct answer *answer, const struct history_run *run)
-{
-    const uint64_t stamp = UINT64_MAX - 1;
-    const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
-    const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
-    if (run->claimed_ms && run->attempt == 1)
-        add_line(answer, &claimed, REASON_CONST(LOG_FANOUT_CLAIMED));
-    if (run->status != LEDGER_OPEN)
-        add_line(answer, &ended, outcome_entry(run->status, run->reason).packed);
-}
-
 // Builds the line that `katydid why` shows for the end of a run. The exit code is added unless the run's
 // reason already gives it.
 static struct reason end_entry(const struct history_run *run, const char *id)
@@ -174,7 +161,9 @@ static struct reason end_entry(const struct history_run *run, const char *id)
     return entry;
 }
 
-static void add_run_lines(struct api *api, struct answer *answer, const struct history_run *run)
+// A run with tasks has no start line, because only its tasks execute commands.
+static void add_run_lines(struct api *api, struct answer *answer, const struct history_run *run,
+                          bool has_tasks)
 {
     char id[2 * RUN_ID_SIZE + 1];
     hex_encode(run->run.b, RUN_ID_SIZE, id);
@@ -187,11 +176,12 @@ static void add_run_lines(struct api *api, struct answer *answer, const struct h
     const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
     bool is_remote = !node_id_equal(&run->owner, &run->executor);
     const char *executor = fleet_node_name(api->fleet, &run->executor);
-    if (run->claimed_ms && is_remote)
-        add_line(answer, &claimed, reason_make(REASON_LOG_DISPATCHED, run->attempt, executor).packed);
-    else if (run->claimed_ms)
-        add_line(answer, &claimed, reason_make(REASON_LOG_CLAIMED, run->attempt).packed);
-    if (run->started_ms)
+    const struct reason claim = has_tasks   ? reason_make(REASON_LOG_FANOUT_CLAIMED)
+                                : is_remote ? reason_make(REASON_LOG_DISPATCHED, run->attempt, executor)
+                                            : reason_make(REASON_LOG_CLAIMED, run->attempt);
+    if (run->claimed_ms && (!has_tasks || run->attempt == 1))
+        add_line(answer, &claimed, claim.packed);
+    if (run->started_ms && !has_tasks)
         add_line(answer, &started, reason_make(REASON_LOG_RUN_STARTED, id).packed);
     if (run->status != LEDGER_OPEN)
         add_line(answer, &ended, end_entry(run, id).packed);
@@ -238,10 +228,7 @@ static void add_due_lines(struct api *api, struct answer *answer, const struct h
     for (size_t i = 0; i < due->other_count + due->run_count; i++) {
         const struct history_run *run =
             i < due->other_count ? &due->others[i] : &due->runs[i - due->other_count];
-        if (due->task_count)
-            add_fanout_lines(answer, run);
-        else
-            add_run_lines(api, answer, run);
+        add_run_lines(api, answer, run, due->task_count > 0);
     }
     const struct answer_line skipped = {.at_ms = due->at_ms, .node = due->skipped_by};
     if (due->skip != LEDGER_OPEN && due->count > 1)
