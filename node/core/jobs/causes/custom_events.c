@@ -2,7 +2,6 @@
 
 #include "crdt/authority_log.h"
 #include "crdt/event_set.h"
-#include "crdt/hlc_stamp.h"
 #include "node/core/effect.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"

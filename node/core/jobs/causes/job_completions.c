@@ -12,7 +12,6 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
-#include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"

@@ -8,8 +8,6 @@
 #include "node/core/jobs/job/jobs.h"
 #include "proto/record/definition.h"
 
-#include <stdlib.h>
-
 struct reason blackout_explain(const struct job *job, int64_t at_ms)
 {
     int64_t end_ms = 0, later_ms;

@@ -14,8 +14,6 @@ struct definition;
 struct job;
 struct self;
 struct trigger_state;
-struct trigger_error;
-struct zone;
 
 // Returns the reason why the trigger may not start a run at `at_ms`, or NULL if it may.
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms);

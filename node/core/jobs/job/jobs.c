@@ -11,7 +11,6 @@
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/state/time_zones.h"
-#include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/ledger/occurrence_id.h"

@@ -18,7 +18,6 @@
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/content/file_keeper.h"
-#include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/local_due_times.h"

@@ -2,7 +2,6 @@
 
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
-#include "crdt/node_directory.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"

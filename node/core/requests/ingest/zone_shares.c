@@ -1,6 +1,5 @@
 #include "node/core/requests/ingest/zone_shares.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/calendar/time_zone_tzif.h"

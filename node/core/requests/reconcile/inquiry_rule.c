@@ -1,5 +1,4 @@
 #include "node/core/requests/reconcile/inquiry_rule.h"
-#include "crdt/hlc_stamp.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/fleet/membership/fleet_membership.h"
@@ -7,12 +6,9 @@
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/ingest/ingest.h"
-#include "node/core/requests/runs/run_tally.h"
-#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/ledger/history_page.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { PAGE_RUN_COUNT = BOUND(64, 4), PAGE_DOUBLING_MAX = 4, PAGE_ROW_COUNT = 1000 };
 

@@ -14,7 +14,6 @@
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/open_occurrences.h"

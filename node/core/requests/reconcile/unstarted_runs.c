@@ -33,9 +33,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 enum {
     LATE_MS =
         120 * 1000, // a cause that is examined this long after its expiry has been dropped by other nodes

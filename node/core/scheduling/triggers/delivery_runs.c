@@ -1,6 +1,5 @@
 #include "node/core/scheduling/triggers/delivery_runs.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

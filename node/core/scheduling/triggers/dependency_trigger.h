@@ -12,7 +12,6 @@
 
 struct job;
 struct schedule;
-struct trigger_sources;
 
 extern const struct backlog_source DEPENDENCY_TRIGGER_SOURCE;
 

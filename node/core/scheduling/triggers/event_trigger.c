@@ -17,7 +17,6 @@
 #include "node/core/scheduling/triggers/delivery_runs.h"
 #include "node/ledger/attempt_table.h"
 #include "proto/base/ids.h"
-#include "proto/base/name_validation.h"
 #include "proto/reason/reason.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct attempts_key;
 struct definition;
 struct definition_trigger;
 struct event_set_item;
