@@ -146,11 +146,3 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
         chosen[i] = view->results[ret->chosen[i]];
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
-
-int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)
-{
-    int64_t last_ms = 0;
-    for (size_t i = 0; i < found->count; i++)
-        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
-    return last_ms;
-}

@@ -85,7 +85,6 @@ struct completions {
     struct name_index index, replaced_index; // positions in those two lists, by upstream job
     // Lets the joins copy what they need of an upstream job's items
     void (*before_eviction)(struct trigger_sources *sources, const char *upstream);
-    uint32_t rate_max;            // the highest rate of the downstream jobs
     bool is_stale;                // the job table changed, so the downstream list must be rebuilt
     char (*woken)[NAME_JOB_SIZE]; // owned, sorted; see completions_wake()
     size_t woken_count, woken_capacity;
@@ -166,8 +165,6 @@ struct upstream_trigger completions_trigger(const struct trigger_sources *source
 // combined with other results if the trigger waits for several jobs. Returns false if no run is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret);
-// Returns the wall time at which the last of the results that trigger the run ended.
-int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found);
 
 // Appends the item's signed record to the proof of a row of the backlog.
 void completions_save(const struct completions_item *item, struct buffer *out);

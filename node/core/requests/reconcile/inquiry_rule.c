@@ -1,5 +1,4 @@
 #include "node/core/requests/reconcile/inquiry_rule.h"
-#include "crdt/hlc_stamp.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/fleet/membership/fleet_membership.h"
@@ -7,12 +6,9 @@
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/ingest/ingest.h"
-#include "node/core/requests/runs/run_tally.h"
-#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/ledger/history_page.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { PAGE_RUN_COUNT = BOUND(64, 4), PAGE_DOUBLING_MAX = 4, PAGE_ROW_COUNT = 1000 };
 
@@ -105,24 +101,4 @@ bool inquiry_was_offline(const struct ingest *ingest, const struct node_id *node
     return !node_id_equal(node, &ingest->self->id) &&
            (fleet_is_offline(ingest->fleet, node) ||
             (member && member->confirmed_ms + ago_ms > ingest->self->now_ms));
-}
-
-enum ledger_status inquiry_expiry_status(const struct ingest *ingest, const struct job *job,
-                                         const struct inquiry_cause *cause)
-{
-    if (recovery_cancels_cause(ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
-        return LEDGER_CANCELLED;
-    const bool is_paused = job->spec.is_paused && job->suspension;
-    return is_paused && job->suspension->from_ms <= cause->expires_ms ? LEDGER_SKIPPED : LEDGER_MISSED;
-}
-
-struct node_id *inquiry_find_expected(const struct ingest *ingest, const struct ledger_occurrence *run,
-                                      const struct inquiry_cause *cause, size_t *ret_count)
-{
-    struct history_item row = {.incarnation = run->incarnation,
-                               .key = attempts_key_of(run, 0),
-                               .root = cause->root,
-                               .at_ms = cause->at_ms};
-    memcpy(row.job, run->job, sizeof row.job);
-    return tally_find_expected(ingest, &row, ret_count);
 }
