@@ -41,7 +41,6 @@
 #include "node/core/routing/handlers/link_loss.h"
 #include "node/core/routing/handlers/membership_change.h"
 #include "node/core/routing/handlers/peer_input.h"
-#include "node/core/routing/handlers/query_router.h"
 #include "node/core/routing/handlers/stall_detection.h"
 #include "node/core/scheduling/scheduler/files_wait.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
@@ -421,16 +420,23 @@ static void finish_loading(struct core *core)
     become_ready(core);
 }
 
+static void end_read(struct core *core, uint64_t id, bool has_failed, bool has_more)
+{
+    const struct disk_read *read = has_failed ? disk_read_find(&core->self, id) : NULL;
+    if (read && read->on_failure != DISK_READ_FORWARD)
+        data_problems_note_unreadable(&core->ledger.contents);
+    disk_read_on_done(&core->self, id, has_failed, has_more);
+}
+
 // Handles a row from the disk or the end of a query. Query id 0 is the initial load at startup.
 static void read_result(struct core *core, const struct event *event)
 {
     if (event->kind == EVENT_ROW && event->is.row.query)
-        query_router_row(core, event->is.row.query, &event->is.row.row);
+        disk_read_on_row(&core->self, event->is.row.query, &event->is.row.row);
     else if (event->kind == EVENT_ROW)
         load_row(core, &event->is.row.row);
     else if (event->is.rows_done.query)
-        query_router_done(core, event->is.rows_done.query, event->is.rows_done.failed,
-                          event->is.rows_done.more);
+        end_read(core, event->is.rows_done.query, event->is.rows_done.failed, event->is.rows_done.more);
     else
         finish_loading(core);
 }

@@ -29,6 +29,7 @@
 #include "node/core/requests/reconcile/reconciler.h"
 #include "node/core/routing/handlers/membership_change.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
+#include "node/core/scheduling/scheduler/run_events.h"
 #include "node/core/scheduling/triggers/inbox_upkeep.h"
 #include "node/core/scheduling/triggers/triggers.h"
 
@@ -66,6 +67,12 @@ static void connect(struct core *core)
     core->answers.on_continue = api_continue_request;
     core->answers.check_peers = peer_reply_check;
     core->answers.context = &core->api;
+    core->answers.read =
+        (struct disk_read){api_disk_row, api_disk_done, &core->api, .on_failure = DISK_READ_FORWARD};
+    core->runs.log_read =
+        (struct disk_read){run_events_row, run_events_rows_done, .context = &core->schedule};
+    core->jobs.low_water_read =
+        (struct disk_read){takeover_on_mark, takeover_on_mark_read, .context = &core->takeovers};
 }
 
 struct core *core_new(void)
@@ -83,6 +90,7 @@ void core_free(struct core *core)
     if (!core)
         return;
     outbox_deinit(&core->self.outbox);
+    disk_read_drop_all(&core->self);
     fleet_deinit(&core->fleet);
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);

@@ -44,7 +44,7 @@ struct core {
     uint64_t clock_check_ms;  // monotonic time of the next routine comparison with the clocks of the peers
     uint64_t fleet_changes;   // changes of the membership and the directory that fleet_pump() has passed on
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
-    struct timeout prune_timer, clone_timer, failed_query_timer;
+    struct timeout prune_timer, clone_timer;
     bool is_idle;          // the last complete round found a metered node with nothing in progress
     uint64_t key_validity; // fingerprint of which operator keys are outside their validity period
     struct core_round {

@@ -45,5 +45,5 @@ void support_client_row(struct support_core *core, const struct event_row *row, 
 
 void support_client_rows_done(struct support_core *core)
 {
-    api_rows_done(&core->api, query_of(core), false);
+    api_disk_done(&(struct disk_read){.context = &core->api, .id = query_of(core)});
 }

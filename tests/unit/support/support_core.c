@@ -10,6 +10,7 @@
 #include "node/core/requests/query/peer_query.h"
 #include "node/core/requests/reconcile/reconciler.h"
 #include "node/core/scheduling/scheduler/launch_request.h"
+#include "node/core/scheduling/scheduler/run_events.h"
 #include "node/core/scheduling/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/peer/gossip_packet.h"
@@ -89,6 +90,12 @@ static void connect(struct support_core *core)
     core->answers.on_continue = api_continue_request;
     core->answers.check_peers = peer_reply_check;
     core->answers.context = &core->api;
+    core->answers.read =
+        (struct disk_read){api_disk_row, api_disk_done, &core->api, .on_failure = DISK_READ_FORWARD};
+    core->runs.log_read =
+        (struct disk_read){run_events_row, run_events_rows_done, .context = &core->schedule};
+    core->jobs.low_water_read =
+        (struct disk_read){takeover_on_mark, takeover_on_mark_read, .context = &core->takeovers};
 }
 
 static void add_to_directory(struct support_core *core, struct support_envelope record)
@@ -162,6 +169,7 @@ void support_core_init(struct support_core *core)
 void support_core_deinit(struct support_core *core)
 {
     outbox_deinit(&core->self.outbox);
+    disk_read_drop_all(&core->self);
     gossip_free(core->fleet.gossip);
     free(core->fleet.refusals.items);
     peers_deinit(&core->net.peers);

@@ -10,8 +10,6 @@ struct outbox_entry {
     struct effect effect;
     void *owned[OUTBOX_OWNED_MAX]; // copies of the data that the effect points to
     size_t owned_count;
-    uint32_t failure_count; // of a query
-    bool has_failed;        // the query waits to be repeated
 };
 
 static void entry_free(struct outbox_entry *entry)
@@ -28,16 +26,7 @@ void outbox_deinit(struct outbox *outbox)
     struct effect effect;
     while (outbox_next(outbox, &effect))
         ;
-    while (outbox->queries)
-        outbox_end_query(outbox, outbox->queries->effect.is.query.query);
     *outbox = (struct outbox){0};
-}
-
-static void link_last(struct outbox_entry **first, struct outbox_entry **last, struct outbox_entry *entry)
-{
-    entry->next = NULL;
-    *(*last ? &(*last)->next : first) = entry;
-    *last = entry;
 }
 
 bool outbox_next(struct outbox *outbox, struct effect *ret_effect)
@@ -50,10 +39,6 @@ bool outbox_next(struct outbox *outbox, struct effect *ret_effect)
     if (!outbox->first)
         outbox->last = NULL;
     *ret_effect = outbox->out->effect;
-    if (ret_effect->kind == EFFECT_QUERY) {
-        link_last(&outbox->queries, &outbox->last_query, outbox->out);
-        outbox->out = NULL;
-    }
     return true;
 }
 
@@ -61,7 +46,8 @@ static struct outbox_entry *append(struct outbox *outbox, enum effect_kind kind)
 {
     struct outbox_entry *entry = base_alloc(1, sizeof *entry);
     entry->effect.kind = kind;
-    link_last(&outbox->first, &outbox->last, entry);
+    *(outbox->last ? &outbox->last->next : &outbox->first) = entry;
+    outbox->last = entry;
     return entry;
 }
 
@@ -118,46 +104,8 @@ void outbox_query(struct outbox *outbox, const struct effect_query *query)
 {
     struct outbox_entry *entry = append(outbox, EFFECT_QUERY);
     entry->effect.is.query = *query;
-    entry->effect.is.query.job = copy_text(entry, query->job ? query->job : "");
+    entry->effect.is.query.job = copy_text(entry, query->job);
     entry->effect.is.query.ids = copy_bytes(entry, query->ids);
-}
-
-// The store answers nearly in order, so the search ends near the head.
-void outbox_end_query(struct outbox *outbox, uint64_t id)
-{
-    struct outbox_entry *entry = outbox->queries, *before = NULL;
-    for (; entry && entry->effect.is.query.query != id; entry = entry->next)
-        before = entry;
-    if (!entry)
-        return;
-    *(before ? &before->next : &outbox->queries) = entry->next;
-    if (!entry->next)
-        outbox->last_query = before;
-    entry_free(entry);
-}
-
-uint32_t outbox_fail_query(struct outbox *outbox, uint64_t id)
-{
-    for (struct outbox_entry *entry = outbox->queries; entry; entry = entry->next)
-        if (entry->effect.is.query.query == id) {
-            entry->has_failed = true;
-            return ++entry->failure_count;
-        }
-    return UINT32_MAX;
-}
-
-void outbox_repeat_failed(struct outbox *outbox)
-{
-    struct outbox_entry *entry = outbox->queries;
-    outbox->queries = outbox->last_query = NULL;
-    for (struct outbox_entry *next; entry; entry = next) {
-        next = entry->next;
-        if (entry->has_failed)
-            link_last(&outbox->first, &outbox->last, entry);
-        else
-            link_last(&outbox->queries, &outbox->last_query, entry);
-        entry->has_failed = false;
-    }
 }
 
 void outbox_frame(struct outbox *outbox, const struct frame *frame)

@@ -12,10 +12,9 @@
 struct outbox_entry;
 
 struct outbox {
-    struct outbox_entry *first, *last;         // owned
-    struct outbox_entry *out;                  // owned; the entry last returned by outbox_next()
-    struct outbox_entry *queries, *last_query; // owned; returned queries that have not ended, oldest first
-    uint64_t ticket;                           // sequence number of the most recently queued disk write
+    struct outbox_entry *first, *last; // owned
+    struct outbox_entry *out;          // owned; the entry last returned by outbox_next()
+    uint64_t ticket;                   // sequence number of the most recently queued disk write
 };
 
 void outbox_deinit(struct outbox *outbox);
@@ -27,14 +26,7 @@ uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write);
 // Queues a mandatory write to the meta table and returns its ticket. An empty value deletes the key.
 uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value);
 uint64_t outbox_write_number(struct outbox *outbox, const char *key, uint64_t number); // the same for a u64
-// Queues a disk query. The caller must give it an id from query_id_new(). The events that deliver the
-// resulting rows carry that id.
-void outbox_query(struct outbox *outbox, const struct effect_query *query);
-// Forgets the query with this id, whose last row has arrived. Until then the outbox keeps a copy.
-void outbox_end_query(struct outbox *outbox, uint64_t id);
-// Marks the query as failed. Returns the number of its failures so far, or UINT32_MAX if it is unknown.
-uint32_t outbox_fail_query(struct outbox *outbox, uint64_t id);
-void outbox_repeat_failed(struct outbox *outbox); // queues the marked queries again, with the same ids
+void outbox_query(struct outbox *outbox, const struct effect_query *query);            // for disk_read.h only
 void outbox_frame(struct outbox *outbox, const struct frame *frame);
 void outbox_reply(struct outbox *outbox, uint64_t client, const struct control_reply *reply);
 void outbox_datagram(struct outbox *outbox, const struct address *to, struct bytes data);

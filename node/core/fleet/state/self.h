@@ -12,6 +12,7 @@
 #include "gossip/random.h"
 #include "node/core/event.h"
 #include "node/core/fleet/state/clock_trust.h"
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/inquiries.h"
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/quarantine.h"
@@ -94,7 +95,9 @@ struct self {
     struct outbox outbox;
     struct timer_queue timers;
     struct inquiries inquiries;
-    uint64_t last_query; // counter for query ids
+    struct tree reads;           // owned; see disk_read.h
+    struct timeout repeat_timer; // for those that have failed
+    uint64_t last_id;    // counter for the ids of queries and transfers; 0 stands for the load at startup
     uint64_t rejected;   // number of records and packets rejected since startup
     struct effort {      // work done for the current event; the simulator checks it against limits
         uint64_t scores; // (job, node) rendezvous scores computed

@@ -2,7 +2,6 @@
 
 #include "node/core/event.h"
 #include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/ledger/history_page.h"
 #include "proto/base/sorted_array.h"
@@ -197,7 +196,7 @@ void answer_unreachable(struct answer *answer, const char *name)
 
 void answer_begin_query(struct answers *answers, struct answer *answer)
 {
-    answer->query = query_id_new(answers->self, QUERY_API);
+    answer->query = ++answers->self->last_id;
     answer->asked_ms = answers->self->now_ms;
     answer->waiting = answer->targets.count = 0;
     answer->targets.may_grow = answer->targets.seeks_workers = answer->is_seeking = false;

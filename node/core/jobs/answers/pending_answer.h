@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_JOBS_ANSWERS_PENDING_ANSWER_H
 #define NODE_CORE_JOBS_ANSWERS_PENDING_ANSWER_H
 
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/jobs/answers/subscriptions.h"
 #include "node/core/jobs/answers/topics.h"
@@ -324,6 +325,7 @@ struct answers {
     struct topics_list client_topics, node_topics, feed_topics;
     struct subscriptions watch;
     struct timeout peers_timer;
+    struct disk_read read;                     // passes the local disk's rows to api.h
     timer_callback *on_continue, *check_peers; // api_continue_request() and peer_reply_check()
     void *context;
 };

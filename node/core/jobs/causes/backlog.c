@@ -1,7 +1,6 @@
 #include "node/core/jobs/causes/backlog.h"
 
 #include "node/core/fleet/state/clock_trust.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/finished_causes.h"
@@ -198,30 +197,18 @@ void backlog_remove(struct backlogs *backlogs, struct backlog_lane *lane, size_t
 
 // --- reading ---
 
-static void start_read(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
-{
-    CLEANUP(buffer_deinit) struct buffer edge = {0};
-    struct self *self = backlogs->jobs->self;
-    assert(!lane->query && lane->count <= BACKLOG_HEAD_COUNT);
-    backlog_row_encode(job->name, &lane->edge, &edge);
-    lane->query = query_id_for_job(self, QUERY_BACKLOG, job->index);
-    outbox_query(&self->outbox, &(struct effect_query){.query = lane->query,
-                                                       .kind = EFFECT_QUERY_BACKLOG,
-                                                       .job = job->name,
-                                                       .ids = buffer_view(&edge),
-                                                       .from = (uint32_t)(BACKLOG_HEAD_COUNT - lane->count)});
-}
-
 // Returns the lane that still waits for the query's rows, or NULL.
 static struct backlog_lane *find_reader(const struct job *job, uint64_t query)
 {
     return job && job->backlog ? FIND_BY(job->backlog->lanes, job->backlog->lane_count, query, &query) : NULL;
 }
 
-void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list)
+static void on_row(const struct disk_read *read, const struct event_row *stored)
 {
-    struct job *job = backlogs->jobs->by_index[query_id_job_index(query)];
-    struct backlog_lane *lane = find_reader(job, query);
+    struct backlogs *backlogs = read->context;
+    const struct bytes list = stored->is.list;
+    struct job *job = backlogs->jobs->by_index[read->job_index];
+    struct backlog_lane *lane = find_reader(job, read->id);
     struct backlog_row row;
     if (lane && list.size == sizeof(uint64_t)) {
         lane->tail_count = reader_u64(&(struct reader){.rest = list});
@@ -233,16 +220,32 @@ void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list
     }
 }
 
-void backlog_on_rows_done(struct backlogs *backlogs, uint64_t query, bool failed)
+static void on_rows_done(const struct disk_read *read)
 {
-    struct job *job = backlogs->jobs->by_index[query_id_job_index(query)];
-    struct backlog_lane *lane = find_reader(job, query);
+    struct backlogs *backlogs = read->context;
+    struct job *job = backlogs->jobs->by_index[read->job_index];
+    struct backlog_lane *lane = find_reader(job, read->id);
     if (!lane)
         return;
     lane->query = 0;
     lane->has_set_aside |=
         backlogs->jobs->self->storage != EVENT_STORAGE_OK; // rows may still wait to be written
-    backlog_wake(backlogs, job, failed ? RETRY_MS : 0);
+    backlog_wake(backlogs, job, read->has_failed ? RETRY_MS : 0);
+}
+
+static void start_read(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
+{
+    CLEANUP(buffer_deinit) struct buffer edge = {0};
+    struct self *self = backlogs->jobs->self;
+    assert(!lane->query && lane->count <= BACKLOG_HEAD_COUNT);
+    backlog_row_encode(job->name, &lane->edge, &edge);
+    const struct effect_query query = {.kind = EFFECT_QUERY_BACKLOG,
+                                       .job = job->name,
+                                       .ids = buffer_view(&edge),
+                                       .from = (uint32_t)(BACKLOG_HEAD_COUNT - lane->count)};
+    lane->query = disk_read_start(self, &query,
+                                  (struct disk_read){on_row, on_rows_done, .context = backlogs,
+                                                     .job_index = job->index, .on_failure = DISK_READ_END});
 }
 
 void backlog_load(struct backlogs *backlogs, struct bytes encoded)

@@ -115,7 +115,5 @@ void backlog_flush(struct backlogs *backlogs, struct job *job);
 // --- rows from the disk ---
 
 void backlog_load(struct backlogs *backlogs, struct bytes encoded); // takes the value of BACKLOG_META
-void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list);
-void backlog_on_rows_done(struct backlogs *backlogs, uint64_t query, bool failed);
 
 #endif

@@ -7,7 +7,6 @@
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/backlog.h"
 #include "node/core/jobs/causes/completion_delivery.h"
@@ -17,6 +16,7 @@
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
+#include "node/core/jobs/job/signer_check.h"
 #include "node/ledger/join_tombstone.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
@@ -445,20 +445,22 @@ static void review(const struct pass *pass)
 
 // --- reading and listing ---
 
+static disk_row_callback on_row;
+static disk_done_callback on_rows_done;
+
 // Reads the results from before the join was defined, or from before a restart if they were too recent to be
 // saved. Any number of failures may have followed an upstream job's last success.
 static void recall(const struct pass *pass)
 {
     struct self *self = pass->sources->self;
     for (size_t i = 0; i < 2 * pass->of.trigger->job_count; i++) {
-        pass->join->recall_query = query_id_new(self, QUERY_JOIN);
-        outbox_query(&self->outbox,
-                     &(struct effect_query){.query = pass->join->recall_query,
-                                            .kind = i % 2 ? EFFECT_QUERY_LATEST : EFFECT_QUERY_RUNS,
-                                            .job = pass->of.trigger->jobs[i / 2],
-                                            .target = jobs_target(pass->sources->jobs, pass->job),
-                                            .until_ms = self->wall_ms,
-                                            .limit = i % 2 ? 1 : JOINS_OPEN_MIN});
+        const struct effect_query query = {.kind = i % 2 ? EFFECT_QUERY_LATEST : EFFECT_QUERY_RUNS,
+                                           .job = pass->of.trigger->jobs[i / 2],
+                                           .target = jobs_target(pass->sources->jobs, pass->job),
+                                           .until_ms = self->wall_ms,
+                                           .limit = i % 2 ? 1 : JOINS_OPEN_MIN};
+        pass->join->recall_query =
+            disk_read_start(self, &query, (struct disk_read){on_row, on_rows_done, .context = pass->sources});
     }
 }
 
@@ -512,7 +514,8 @@ void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t tr
     for (size_t i = 0; i < join->count; i++)
         if (!join->keys[i].query && !advance_key(&pass, &join->keys[i], list, context) &&
             join->query_count < QUERY_COUNT_MAX)
-            stored_joins_read(sources, job, join, &join->keys[i]);
+            stored_joins_read(sources, job, join, &join->keys[i],
+                              (struct disk_read){on_row, on_rows_done, .context = sources});
     completions_restore(sources, buffer_view(&restored)); // last, because it may move the keys
 }
 
@@ -553,10 +556,14 @@ static void note_tombstones(const struct trigger_sources *sources, struct join *
         note_run(sources, join, key);
 }
 
-void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row)
+static void on_row(const struct disk_read *read, const struct event_row *row)
 {
+    struct trigger_sources *sources = read->context;
+    if (row->kind != EVENT_ROW_META && row->kind != EVENT_ROW_LIST &&
+        !signer_counts(signer_check(sources->jobs, row)))
+        return;
     for (struct join *join = sources->joins; join; join = join->next) {
-        struct join_key *key = find_reader(join, query);
+        struct join_key *key = find_reader(join, read->id);
         if (key && row->kind == EVENT_ROW_META)
             stored_joins_load(sources, row->is.meta.value);
         else if (key && row->kind == EVENT_ROW_LIST)
@@ -571,12 +578,14 @@ void joins_row(struct trigger_sources *sources, uint64_t query, const struct eve
     completions_recall(sources, row);
 }
 
-void joins_rows_done(struct trigger_sources *sources, uint64_t query, bool failed)
+static void on_rows_done(const struct disk_read *read)
 {
+    struct trigger_sources *sources = read->context;
+    bool failed = read->has_failed;
     for (struct join *join = sources->joins; join; join = join->next) {
-        struct join_key *key = find_reader(join, query);
-        join->is_recalled |= query == join->recall_query;
-        if (key || query == join->recall_query)
+        struct join_key *key = find_reader(join, read->id);
+        join->is_recalled |= read->id == join->recall_query;
+        if (key || read->id == join->recall_query)
             completions_wake(sources, join->job);
         if (!key)
             continue;

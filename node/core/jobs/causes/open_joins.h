@@ -18,7 +18,6 @@
 #include "proto/base/base.h"
 #include "proto/base/name_validation.h"
 
-struct event_row;
 struct job;
 
 enum {
@@ -63,9 +62,5 @@ typedef enum join_state joins_lister(void *context, struct job *job, uint16_t tr
 // when completions are pending, and once per second.
 void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t trigger, joins_lister *list,
                    void *context);
-
-// Handle the answers to this module's disk queries.
-void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row);
-void joins_rows_done(struct trigger_sources *sources, uint64_t query, bool failed);
 
 #endif

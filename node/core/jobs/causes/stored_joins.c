@@ -2,7 +2,6 @@
 
 #include "node/core/effect.h"
 #include "node/core/fleet/state/clock_trust.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
@@ -201,20 +200,18 @@ void stored_joins_add_tombstone(struct trigger_sources *sources, const struct ev
 }
 
 void stored_joins_read(struct trigger_sources *sources, const struct job *job, struct join *join,
-                       struct join_key *key)
+                       struct join_key *key, struct disk_read read)
 {
     const struct meta_name prefix = name_of(join, key, -1);
     assert(!key->query);
-    key->query = query_id_new(sources->self, QUERY_JOIN);
     join->query_count++;
-    outbox_query(&sources->self->outbox,
-                 &(struct effect_query){.query = key->query,
-                                        .kind = EFFECT_QUERY_JOIN,
-                                        .job = job->name,
-                                        .ids = bytes_of(prefix.text, strlen(prefix.text) + 1),
-                                        .from = (uint32_t)job->incarnation,
-                                        .since_ms = key->key.root.time_ms,
-                                        .cause = key->cause});
+    const struct effect_query query = {.kind = EFFECT_QUERY_JOIN,
+                                       .job = job->name,
+                                       .ids = bytes_of(prefix.text, strlen(prefix.text) + 1),
+                                       .from = (uint32_t)job->incarnation,
+                                       .since_ms = key->key.root.time_ms,
+                                       .cause = key->cause};
+    key->query = disk_read_start(sources->self, &query, read);
 }
 
 // Reads what both formats have after the join's id. Returns the index of the part.

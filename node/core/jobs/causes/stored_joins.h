@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_JOBS_CAUSES_STORED_JOINS_H
 #define NODE_CORE_JOBS_CAUSES_STORED_JOINS_H
 
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 
@@ -85,7 +86,7 @@ void stored_joins_remove(struct trigger_sources *sources, struct join *join, siz
 void stored_joins_clear(struct trigger_sources *sources, struct join *join);             // removes all keys
 // Starts a query for the key's saved results, and for the records and the tombstone of its run.
 void stored_joins_read(struct trigger_sources *sources, const struct job *job, struct join *join,
-                       struct join_key *key);
+                       struct join_key *key, struct disk_read read);
 // Stores a tombstone (ledger/join_tombstone.h) if the row is a new result of a join. Its signer must have
 // been checked.
 void stored_joins_add_tombstone(struct trigger_sources *sources, const struct event_row *row);

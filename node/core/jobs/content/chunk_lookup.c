@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/content/data_problems.h"
@@ -58,7 +57,7 @@ static timer_callback on_silence;
 static struct chunk_message next_want(struct contents *contents, struct chunk_source *source,
                                       struct chunk_lookup *lookup)
 {
-    lookup->number = query_id_new(contents->self, QUERY_CONTENT);
+    lookup->number = ++contents->self->last_id;
     lookup->sent_ms = contents->self->now_ms;
     lookup->slice_bytes =
         MIN_OF(source->window_bytes, MIN_OF(lookup->chunk.size_bytes + 1, (uint64_t)CONTENT_PACKED_SIZE_MAX));

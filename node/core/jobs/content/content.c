@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/content/chunk_lookup.h"
 #include "node/core/jobs/content/chunk_server.h"
@@ -55,7 +54,6 @@ void content_deinit(struct contents *contents)
         free_transfer(contents, contents->transfers.items[i]);
     free(contents->transfers.items);
     free(contents->storing.items);
-    free(contents->queries);
     free(contents->handover);
     data_problems_deinit(contents);
 }
@@ -242,8 +240,7 @@ static uint64_t start(struct contents *contents, struct content_transfer wanted)
     request->is_payload = hash_is_zero(&request->whole);
     if (request->is_payload)
         request->whole = request->ref.hash;
-    transfer->result =
-        (struct content_result){.id = query_id_new(contents->self, QUERY_CONTENT), .ref = request->ref};
+    transfer->result = (struct content_result){.id = ++contents->self->last_id, .ref = request->ref};
     transfer->first = (struct chunk_lookup){.request = request, .chunk = request->ref, .on_done = on_first};
     *APPEND(all->items, all->count, all->capacity) = transfer;
     chunk_lookup_start(contents, &transfer->first);

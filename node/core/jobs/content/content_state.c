@@ -2,38 +2,38 @@
 
 #include "crdt/fair_share.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/content/swarm.h"
 #include "node/core/jobs/job/jobs.h"
-#include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"
 #include <string.h>
 
 struct content_query {
-    uint64_t id;
-    content_query_callback *on_done;
+    content_query_callback *on_done; // NULL once it has been called
     void *context;
 };
+
+static void on_row(const struct disk_read *read, const struct event_row *row)
+{
+    struct content_query *query = read->detail;
+    if (query->on_done)
+        query->on_done(read->context, query->context, row ? &row->is.list : NULL);
+    query->on_done = NULL;
+}
+
+static void on_rows_done(const struct disk_read *read)
+{
+    on_row(read, NULL);
+}
 
 void content_state_query(struct contents *contents, struct effect_query query,
                          content_query_callback *on_done, void *context)
 {
-    query.query = query_id_new(contents->self, QUERY_CONTENT);
-    *APPEND(contents->queries, contents->query_count, contents->query_capacity) =
-        (struct content_query){query.query, on_done, context};
-    outbox_query(&contents->self->outbox, &query);
-}
-
-void content_state_on_row(struct contents *contents, uint64_t query, const struct bytes *row)
-{
-    size_t at;
-    if (!sorted_find(SORTED(contents->queries, contents->query_count, sorted_by_uint64), &query, &at))
-        return;
-    const struct content_query done = contents->queries[at];
-    SORTED_REMOVE(contents->queries, contents->query_count, at);
-    done.on_done(contents, done.context, row);
+    const struct content_query detail = {on_done, context};
+    disk_read_start(contents->self, &query,
+                    (struct disk_read){on_row, on_rows_done, .context = contents,
+                                       .detail = base_copy(&detail, sizeof detail)});
 }
 
 enum effect_content_state content_state_of(const struct bytes *row)

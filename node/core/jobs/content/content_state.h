@@ -43,8 +43,6 @@ struct contents {
     struct self *self;
     struct net *net;
     struct jobs *jobs;
-    struct content_query *queries; // sorted by id
-    size_t query_count, query_capacity;
     struct chunk_source **sources; // sorted by node
     size_t source_count, source_capacity;
     struct chunk_client **clients; // sorted by node
@@ -68,8 +66,6 @@ typedef void content_query_callback(struct contents *contents, void *context, co
 // Starts a query that returns one list. Callbacks come in the order of the queries.
 void content_state_query(struct contents *contents, struct effect_query query,
                          content_query_callback *on_done, void *context);
-// Call with the row of a QUERY_CONTENT, and with NULL at its end.
-void content_state_on_row(struct contents *contents, uint64_t query, const struct bytes *row);
 // Reserves space for files. `on_done` gets the answer to an EFFECT_QUERY_CONTENT, and must call this again if
 // content_state_is_deferred().
 void content_state_reserve(struct contents *contents, const struct content_request *request,

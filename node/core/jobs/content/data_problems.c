@@ -41,6 +41,17 @@ void data_problems_set(struct contents *contents, enum data_problem kind, const 
     announce(contents, &contents->problems->timer);
 }
 
+void data_problems_note_unreadable(struct contents *contents)
+{
+    struct self *self = contents->self;
+    if (!features_has_tag(&self->features, features_problem_tag(DATA_PROBLEM_UNREADABLE)))
+        event_log_announce(
+            self, EFFECT_ERROR, NULL, NULL,
+            reason_make(REASON_FINDING_READ_FAILED, fleet_node_name(contents->jobs->fleet, &self->id))
+                .packed);
+    data_problems_set(contents, DATA_PROBLEM_UNREADABLE, "", self->now_ms + DATA_PROBLEM_LOSS_MS);
+}
+
 void data_problems_note_damage(struct contents *contents, const char *job, const struct node_id *holder)
 {
     struct self *self = contents->self;

@@ -24,6 +24,7 @@ enum { DATA_PROBLEM_LOSS_MS = 24 * 3600 * 1000 }; // how long something that can
 
 // Reports the problem until the monotonic time `until_ms`. A time that has passed ends it.
 void data_problems_set(struct contents *contents, enum data_problem kind, const char *job, uint64_t until_ms);
+void data_problems_note_unreadable(struct contents *contents);
 void data_problems_note_damage(struct contents *contents, const char *job, const struct node_id *holder);
 // Logs and reports that the job or event `name` has expired. No other trace remains, so the report is stored.
 void data_problems_note_expiry(struct contents *contents, const char *name);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/content/chunk_server.h"
@@ -537,7 +536,7 @@ uint64_t swarm_fetch(struct contents *contents, const struct content_request *re
                      content_callback *on_done, void *context)
 {
     struct swarm *swarm = get_swarm(contents, request);
-    const struct swarm_waiter waiter = {query_id_new(contents->self, QUERY_CONTENT), on_done, context, goal};
+    const struct swarm_waiter waiter = {++contents->self->last_id, on_done, context, goal};
     *APPEND(swarm->waiters, swarm->waiter_count, swarm->waiter_capacity) = waiter;
     return waiter.id;
 }

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/backlog.h"
 #include "node/core/jobs/job/jobs.h"
@@ -203,34 +202,32 @@ void inbox_forget(struct inbox *inbox, uint64_t series)
 
 // --- reading ---
 
+static void on_row(const struct disk_read *read, const struct event_row *row)
+{
+    inbox_add_record(&((struct inbox_read *)read->detail)->rows, row->is.list);
+}
+
+static void on_rows_done(const struct disk_read *read)
+{
+    struct inbox_read *done = read->detail;
+    done->inbox->read_count--;
+    done->query = read->id;
+    done->has_failed = read->has_failed;
+    done->on_done(done);
+}
+
+static void free_rows(void *read)
+{
+    buffer_deinit(&((struct inbox_read *)read)->rows);
+}
+
 uint64_t inbox_read(struct inbox_read read, struct effect_query query)
 {
-    struct deliveries *deliveries = read.inbox->deliveries;
-    read.query = query.query = query_id_new(deliveries->self, QUERY_DELIVERIES);
     query.job = read.inbox->id.job;
     read.inbox->read_count++;
-    *APPEND(deliveries->reads, deliveries->read_count, deliveries->read_capacity) = read;
-    outbox_query(&deliveries->self->outbox, &query);
-    return read.query;
-}
-
-void inbox_on_row(struct deliveries *deliveries, uint64_t query, struct bytes list)
-{
-    struct inbox_read *read = FIND_BY(deliveries->reads, deliveries->read_count, query, &query);
-    assert(read);
-    inbox_add_record(&read->rows, list);
-}
-
-void inbox_on_rows_done(struct deliveries *deliveries, uint64_t query, bool failed)
-{
-    const struct inbox_read *found = FIND_BY(deliveries->reads, deliveries->read_count, query, &query);
-    assert(found);
-    struct inbox_read read = *found;
-    SORTED_REMOVE(deliveries->reads, deliveries->read_count, (size_t)(found - deliveries->reads));
-    read.inbox->read_count--;
-    read.has_failed = failed;
-    read.on_done(&read);
-    buffer_deinit(&read.rows);
+    return disk_read_start(read.inbox->deliveries->self, &query,
+                           (struct disk_read){on_row, on_rows_done, .detail = base_copy(&read, sizeof read),
+                                              .deinit_detail = free_rows, .on_failure = DISK_READ_END});
 }
 
 enum delivery_precedent inbox_read_precedent(const struct inbox_read *read)

@@ -94,8 +94,6 @@ struct deliveries {
     void *context;
     struct inbox **items; // owned, as is each; sorted by id
     size_t count, capacity;
-    struct inbox_read *reads; // owned
-    size_t read_count, read_capacity;
 };
 
 struct inbox_id inbox_id_of(const struct job *job, enum inbox_source source);
@@ -132,8 +130,6 @@ void inbox_forget(struct inbox *inbox, uint64_t series);    // drops all of that
 
 // Starts a query of the inbox's job, and returns its id. `read.on_done` gets the rows.
 uint64_t inbox_read(struct inbox_read read, struct effect_query query);
-void inbox_on_row(struct deliveries *deliveries, uint64_t query, struct bytes list);
-void inbox_on_rows_done(struct deliveries *deliveries, uint64_t query, bool failed);
 enum delivery_precedent
 inbox_read_precedent(const struct inbox_read *read); // the answer to EFFECT_QUERY_DELIVERY_ID
 

@@ -12,6 +12,7 @@
 #define NODE_CORE_JOBS_JOB_JOBS_H
 
 #include "crdt/permission_check.h"
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/quarantine.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/jobs/job/attempt_state.h"
@@ -322,8 +323,9 @@ struct jobs {
         excess_attempts; // approximate number of occurrences in memory beyond JOBS_SETTLED_KEEP_COUNT per job
     uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
     size_t deferred_count, deferred_capacity;
-    size_t low_water_reads; // disk queries for marks in progress; takeovers wait for them
-    int64_t unpinned_ms;    // see low_water_load_unpinned()
+    size_t low_water_reads;          // disk queries for marks in progress; takeovers wait for them
+    struct disk_read low_water_read; // their callbacks
+    int64_t unpinned_ms;             // see low_water_load_unpinned()
     struct owners owners;
     struct outliers outliers;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct

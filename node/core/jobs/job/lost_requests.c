@@ -3,10 +3,10 @@
 #include "crdt/hlc_stamp.h"
 #include "node/core/effect.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/signer_check.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
@@ -193,7 +193,7 @@ static struct request request_of(const struct jobs *jobs, const struct job *job,
                             .is_settled = is_completed(job, row)};
 }
 
-void lost_settle(const struct jobs *jobs, const struct event_row *row)
+static void settle(const struct jobs *jobs, const struct event_row *row)
 {
     struct job *job = find_job(jobs, row);
     if (!job || !job->lost || !job->lost->items || !is_completed(job, row))
@@ -212,23 +212,28 @@ void lost_settle(const struct jobs *jobs, const struct event_row *row)
     }
 }
 
-void lost_add_row(const struct jobs *jobs, const struct event_row *row)
+static void on_row(const struct disk_read *read, const struct event_row *row)
+{
+    if (signer_counts(signer_check(read->context, row)))
+        settle(read->context, row);
+}
+
+void lost_add_row(struct jobs *jobs, const struct event_row *row)
 {
     struct job *job = find_job(jobs, row);
     if (!job)
         return;
     const struct request request = request_of(jobs, job, row);
-    lost_settle(jobs, row);
+    settle(jobs, row);
     if (!jobs->self->is_loaded) // a stored row was judged when it arrived
         return;
     switch (run_kind_of(row_occurrence(row))) {
     case RUN_EVENT: // another record of the run may have arrived earlier, and have a better outcome
         if (is_drop(jobs, job, row) && is_of_request(jobs, job, row) && add(jobs, job, request))
-            outbox_query(&jobs->self->outbox,
-                         &(struct effect_query){.query = query_id_new(jobs->self, QUERY_LOST_REQUEST),
-                                                .kind = EFFECT_QUERY_CAUSE,
-                                                .job = job->name,
-                                                .cause = request.cause});
+            disk_read_start(
+                jobs->self,
+                &(struct effect_query){.kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = request.cause},
+                (struct disk_read){on_row, .context = jobs});
         return;
     case RUN_MANUAL: // a new replica may get a retry before the run that it repeats
         if (request.is_settled && job->spec.has_event_trigger &&

@@ -19,10 +19,8 @@ struct jobs;
 
 enum { LOST_COUNT_MAX = BOUND(64, 2) }; // per job; of further requests only the latest time is kept
 
-// Takes any ledger row whose signer counts, in any order and any number of times. Pass the rows of
-// QUERY_LOST_REQUEST to lost_settle(), which only removes requests from the list.
-void lost_add_row(const struct jobs *jobs, const struct event_row *row);
-void lost_settle(const struct jobs *jobs, const struct event_row *row);
+// Takes any ledger row whose signer counts, in any order and any number of times.
+void lost_add_row(struct jobs *jobs, const struct event_row *row);
 void lost_load(const struct jobs *jobs, const char *key, struct bytes value); // takes LOST_META_PREFIX
 void lost_reset(struct job *job); // call when the job is freed, or created again under the same name
 

@@ -2,7 +2,6 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/state/clock_trust.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/history_end.h"
@@ -39,11 +38,8 @@ void low_water_note_gap(struct job *job, int64_t until_ms)
 static void read_mark(struct jobs *jobs, const struct job *job)
 {
     jobs->low_water_reads++;
-    outbox_query(&jobs->self->outbox,
-                 &(struct effect_query){.query = query_id_new(jobs->self, QUERY_LOW_WATER),
-                                        .kind = EFFECT_QUERY_CAUSE,
-                                        .job = job->name,
-                                        .wants_end = true});
+    const struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = job->name, .wants_end = true};
+    disk_read_start(jobs->self, &query, jobs->low_water_read);
 }
 
 void low_water_load(struct jobs *jobs, struct bytes encoded)

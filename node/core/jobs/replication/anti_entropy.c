@@ -72,6 +72,25 @@ static void extend_deadline(struct ledger *ledger)
     page->deadline_ms = MAX_OF(ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS, page->patience_ms);
 }
 
+// Returns the page that the read is for, or NULL if that has ended.
+static struct anti_entropy_page *page_of(const struct disk_read *read)
+{
+    struct ledger *ledger = read->context;
+    const struct anti_entropy_scan *scan = read->detail;
+    return is_current(&ledger->anti_entropy.page, scan->number) ? &ledger->anti_entropy.page : NULL;
+}
+
+// Like page_of(), for a row. Reading long histories takes time, which does not count against the peers.
+static struct anti_entropy_page *extend_page(const struct disk_read *read)
+{
+    if (page_of(read))
+        extend_deadline(read->context);
+    return page_of(read);
+}
+
+static disk_row_callback read_names, read_ids;
+static disk_done_callback on_names_read, on_job_read, on_ids_read;
+
 static void query_names(struct ledger *ledger)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
@@ -88,8 +107,8 @@ static void query_names(struct ledger *ledger)
     page->moment_ms = ledger->self->wall_ms / MESSAGE_WINDOW_MS * MESSAGE_WINDOW_MS;
     page->reading = 1; // one disk query is now in progress: the one below, which lists the job names
     page->has_more = false;
-    anti_entropy_begin(
-        ledger, &(struct anti_entropy_scan){.mode = ANTI_ENTROPY_NAMING, .number = page->number}, &query);
+    anti_entropy_begin(ledger, &(struct anti_entropy_scan){.number = page->number}, &query, read_names,
+                       on_names_read);
 }
 
 // Sets the timer for the end of the current page, or else for the next comparison.
@@ -244,39 +263,56 @@ static void send_compare(struct ledger *ledger, const struct anti_entropy_peer *
     free(compare.jobs);
 }
 
-static void read_names(struct ledger *ledger, struct bytes names)
+static void read_names(const struct disk_read *read, const struct event_row *row)
 {
-    struct anti_entropy_page *page = &ledger->anti_entropy.page;
+    const struct bytes names = row->is.list;
+    struct anti_entropy_page *page = extend_page(read);
+    if (!page)
+        return;
     if (!page->jobs)
         page->jobs = base_alloc(LIMIT_COMPARED_JOB_COUNT_MAX, sizeof *page->jobs);
     for (size_t at = 0; at < names.size && page->job_count < LIMIT_COMPARED_JOB_COUNT_MAX;) {
         const char *name = (const char *)names.data + at;
         memcpy(page->last, name, strlen(name) + 1);
-        add_job(ledger, name);
+        add_job(read->context, name);
         at += strlen(name) + 1;
     }
 }
 
-static void on_names_read(struct ledger *ledger, bool more)
+static void read_digests(const struct disk_read *read, const struct event_row *row)
 {
-    struct anti_entropy_page *page = &ledger->anti_entropy.page;
-    page->has_more = more;
+    const struct anti_entropy_scan *scan = read->detail;
+    struct anti_entropy_page *page = extend_page(read);
+    assert(row->is.list.size == sizeof page->jobs[0].windows);
+    if (page)
+        memcpy(&page->jobs[scan->index].windows, row->is.list.data, row->is.list.size);
+}
+
+static void on_names_read(const struct disk_read *read)
+{
+    struct ledger *ledger = read->context;
+    struct anti_entropy_page *page = page_of(read);
+    if (!page)
+        return;
+    page->has_more = read->has_more;
     page->reading = page->job_count;
     for (size_t i = 0; i < page->job_count; i++) {
-        const struct anti_entropy_scan scan = {
-            .mode = ANTI_ENTROPY_READING, .number = page->number, .index = (uint16_t)i};
+        const struct anti_entropy_scan scan = {.number = page->number, .index = (uint16_t)i};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, page->jobs[i].name, 0, page->moment_ms);
         query.recent_ms = page->jobs[i].recent_ms;
         query.recent_runs = page->jobs[i].recent_runs;
-        anti_entropy_begin(ledger, &scan, &query);
+        anti_entropy_begin(ledger, &scan, &query, read_digests, on_job_read);
     }
     end_page_if_answered(ledger);
 }
 
-static void on_job_read(struct ledger *ledger)
+static void on_job_read(const struct disk_read *read)
 {
-    struct anti_entropy_page *page = &ledger->anti_entropy.page;
+    struct ledger *ledger = read->context;
+    struct anti_entropy_page *page = page_of(read);
+    if (!page)
+        return;
     assert(page->reading > 0);
     if (--page->reading)
         return;
@@ -313,14 +349,14 @@ static void read_differing(struct ledger *ledger, struct anti_entropy_peer *peer
     if (!windows)
         return;
     const struct anti_entropy_scan scan = {
-        .mode = ANTI_ENTROPY_OFFERING, .peer = peer->id, .number = page->number, .index = compared->index};
+        .peer = peer->id, .number = page->number, .index = compared->index};
     struct effect_query query =
         anti_entropy_query(ledger, EFFECT_QUERY_IDS, job->name, compared->windows.from_ms, page->moment_ms);
     query.windows = windows;
     for (size_t k = 0; k < job->replica_count; k++)
         job->differs[k] |= node_id_equal(&job->replicas[k], &peer->id);
     peer->reading++;
-    anti_entropy_begin(ledger, &scan, &query);
+    anti_entropy_begin(ledger, &scan, &query, read_ids, on_ids_read);
 }
 
 bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from, struct bytes body)
@@ -385,6 +421,30 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
     LINKS_SEND(ledger->net, &peer->id, MESSAGE_OFFER, message_offer_encode, &offer);
 }
 
+static void read_ids(const struct disk_read *read, const struct event_row *row)
+{
+    const struct anti_entropy_scan *scan = read->detail;
+    struct anti_entropy_page *page = extend_page(read);
+    struct anti_entropy_peer *peer = page ? find_peer(page, &scan->peer) : NULL;
+    if (peer)
+        buffer_add(&peer->ids, row->is.list.data, row->is.list.size);
+}
+
+static void on_ids_read(const struct disk_read *read)
+{
+    struct ledger *ledger = read->context;
+    const struct anti_entropy_scan *scan = read->detail;
+    struct anti_entropy_peer *peer = find_page_peer(ledger, &scan->peer, scan->number);
+    if (!peer)
+        return;
+    assert(peer->reading > 0);
+    if (--peer->reading)
+        return;
+    drop_repeated_ids(&peer->ids);
+    offer_next(ledger, peer);
+    end_page_if_answered(ledger);
+}
+
 // Sends the records of one batch, and then the empty list that ends this node's turn at the peer.
 static void send_batch(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
                        size_t count)
@@ -410,6 +470,33 @@ static void end_offer(struct ledger *ledger, struct anti_entropy_peer *peer, con
     end_page_if_answered(ledger);
 }
 
+static void batch_record(const struct disk_read *read, const struct event_row *row)
+{
+    struct anti_entropy_scan *scan = read->detail;
+    (void)extend_page(read);
+    if (scan->held_size >= ANTI_ENTROPY_BATCH_SIZE) {
+        if (!scan->is_full)
+            scan->unsent = row->record;
+        scan->is_full = true;
+        return;
+    }
+    *APPEND(scan->held, scan->held_count, scan->held_capacity) =
+        bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
+    scan->held_size += row->envelope.size;
+}
+
+static void on_records_read(const struct disk_read *read)
+{
+    struct ledger *ledger = read->context;
+    const struct anti_entropy_scan *scan = read->detail;
+    struct anti_entropy_peer *peer = find_page_peer(ledger, &scan->peer, scan->number);
+    send_batch(ledger, &scan->peer, scan->held, scan->held_count);
+    if (!peer)
+        return;
+    peer->is_sending = false;
+    end_offer(ledger, peer, hash_is_zero(&scan->unsent) ? NULL : &scan->unsent);
+}
+
 bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     struct message_offer missing;
@@ -428,138 +515,28 @@ bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, 
         return true;
     }
     size_t count = MIN_OF(missing.count, (size_t)ANTI_ENTROPY_BATCH_COUNT);
-    struct anti_entropy_scan scan = {.mode = ANTI_ENTROPY_SENDING, .peer = *from, .number = missing.number};
-    struct effect_query query = {
-        .kind = EFFECT_QUERY_RECORDS, .job = "", .ids = bytes_of(missing.ids, count * HASH_SIZE)};
+    struct anti_entropy_scan scan = {.peer = *from, .number = missing.number};
+    struct effect_query query = {.kind = EFFECT_QUERY_RECORDS,
+                                 .ids = bytes_of(missing.ids, count * HASH_SIZE)};
     if (count < missing.count)
         scan.unsent = missing.ids[count];
     peer->had_gaps = peer->is_sending = true;
-    anti_entropy_begin(ledger, &scan, &query);
+    anti_entropy_begin(ledger, &scan, &query, batch_record, on_records_read);
     return true;
 }
 
-static void batch_record(struct anti_entropy_scan *scan, const struct event_row *row)
+static void send_cut(const struct disk_read *read, const struct event_row *row)
 {
-    if (scan->held_size >= ANTI_ENTROPY_BATCH_SIZE) {
-        if (!scan->is_full)
-            scan->unsent = row->record;
-        scan->is_full = true;
-        return;
-    }
-    *APPEND(scan->held, scan->held_count, scan->held_capacity) =
-        bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
-    scan->held_size += row->envelope.size;
-}
-
-static void on_records_read(struct ledger *ledger, const struct anti_entropy_scan *scan)
-{
-    struct anti_entropy_peer *peer = find_page_peer(ledger, &scan->peer, scan->number);
-    send_batch(ledger, &scan->peer, scan->held, scan->held_count);
-    if (!peer)
-        return;
-    peer->is_sending = false;
-    end_offer(ledger, peer, hash_is_zero(&scan->unsent) ? NULL : &scan->unsent);
+    const struct anti_entropy_scan *scan = read->detail;
+    if (row->kind == EVENT_ROW_SEGMENT && scan->segment < row->is.segment.cut.until)
+        (void)replication_send(read->context, &scan->peer, &row->envelope, 1);
 }
 
 void anti_entropy_send_cut(struct ledger *ledger, const struct node_id *from, const struct run_id *run,
                            uint32_t segment)
 {
-    const struct anti_entropy_scan scan = {.mode = ANTI_ENTROPY_CUTTING, .peer = *from, .segment = segment};
+    const struct anti_entropy_scan scan = {.peer = *from, .segment = segment};
     struct effect_query query = {
-        .kind = EFFECT_QUERY_SEGMENTS, .job = "", .run = *run, .from = LEDGER_LATEST_CUT, .limit = 1};
-    anti_entropy_begin(ledger, &scan, &query);
-}
-
-// --- disk query results ---
-
-static struct anti_entropy_scan *find_scan(struct ledger *ledger, uint64_t query)
-{
-    return FIND_BY(ledger->anti_entropy.scans, ledger->anti_entropy.scan_count, query, &query);
-}
-
-void anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row)
-{
-    struct anti_entropy_scan *scan = find_scan(ledger, query);
-    struct anti_entropy_page *page = &ledger->anti_entropy.page;
-    struct anti_entropy_peer *peer;
-    if (!scan)
-        return;
-    // Reading long histories takes time, which does not count against the peers.
-    if (scan->mode != ANTI_ENTROPY_COMPARING && is_current(page, scan->number))
-        extend_deadline(ledger);
-    switch (scan->mode) {
-    case ANTI_ENTROPY_NAMING:
-        if (is_current(page, scan->number))
-            read_names(ledger, row->is.list);
-        break;
-    case ANTI_ENTROPY_READING:
-        assert(row->is.list.size == sizeof page->jobs[0].windows);
-        if (is_current(page, scan->number))
-            memcpy(&page->jobs[scan->index].windows, row->is.list.data, row->is.list.size);
-        break;
-    case ANTI_ENTROPY_OFFERING:
-        if ((peer = find_page_peer(ledger, &scan->peer, scan->number)))
-            buffer_add(&peer->ids, row->is.list.data, row->is.list.size);
-        break;
-    case ANTI_ENTROPY_SENDING:
-        batch_record(scan, row);
-        break;
-    case ANTI_ENTROPY_COMPARING:
-        anti_entropy_reply_row(ledger, scan, row);
-        break;
-    case ANTI_ENTROPY_CUTTING:
-        if (row->kind == EVENT_ROW_SEGMENT && scan->segment < row->is.segment.cut.until)
-            (void)replication_send(ledger, &scan->peer, &row->envelope, 1);
-        break;
-    }
-}
-
-static void on_ids_read(struct ledger *ledger, const struct anti_entropy_scan *scan)
-{
-    struct anti_entropy_peer *peer = find_page_peer(ledger, &scan->peer, scan->number);
-    if (!peer)
-        return;
-    assert(peer->reading > 0);
-    if (--peer->reading)
-        return;
-    drop_repeated_ids(&peer->ids);
-    offer_next(ledger, peer);
-    end_page_if_answered(ledger);
-}
-
-static void on_scan_done(struct ledger *ledger, struct anti_entropy_scan *scan, bool more)
-{
-    const struct anti_entropy_page *page = &ledger->anti_entropy.page;
-    switch (scan->mode) {
-    case ANTI_ENTROPY_NAMING:
-        if (is_current(page, scan->number))
-            on_names_read(ledger, more);
-        return;
-    case ANTI_ENTROPY_READING:
-        if (is_current(page, scan->number))
-            on_job_read(ledger);
-        return;
-    case ANTI_ENTROPY_OFFERING:
-        on_ids_read(ledger, scan);
-        return;
-    case ANTI_ENTROPY_SENDING:
-        on_records_read(ledger, scan);
-        return;
-    case ANTI_ENTROPY_COMPARING:
-        anti_entropy_reply_done(ledger, scan);
-        return;
-    case ANTI_ENTROPY_CUTTING:
-        return;
-    }
-}
-
-void anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more)
-{
-    struct anti_entropy_scan *found = find_scan(ledger, query);
-    if (!found)
-        return;
-    // Work on a copy, because the handler may add scans and so move the array.
-    CLEANUP(anti_entropy_scan_deinit) struct anti_entropy_scan scan = *found;
-    *found = ledger->anti_entropy.scans[--ledger->anti_entropy.scan_count];
-    on_scan_done(ledger, &scan, more);
+        .kind = EFFECT_QUERY_SEGMENTS, .run = *run, .from = LEDGER_LATEST_CUT, .limit = 1};
+    anti_entropy_begin(ledger, &scan, &query, send_cut, NULL);
 }

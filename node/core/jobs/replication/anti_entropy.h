@@ -31,6 +31,7 @@
 #define NODE_CORE_JOBS_REPLICATION_ANTI_ENTROPY_H
 
 #include "node/core/effect.h"
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/replication/settled_jobs.h"
@@ -104,18 +105,7 @@ struct anti_entropy_page {         // a batch of jobs that are compared together
     bool has_more;
 };
 
-enum anti_entropy_scan_mode {
-    ANTI_ENTROPY_NAMING,    // listing the next job names
-    ANTI_ENTROPY_READING,   // reading the digests of a job in the batch being compared
-    ANTI_ENTROPY_OFFERING,  // reading a job's record ids to offer them to a peer
-    ANTI_ENTROPY_SENDING,   // reading records that a peer is missing
-    ANTI_ENTROPY_COMPARING, // reading a job's digests to answer a peer's COMPARE message
-    ANTI_ENTROPY_CUTTING,   // reading the latest cut of a run whose output a peer has sent
-};
-
-struct anti_entropy_scan { // a local disk query in progress
-    enum anti_entropy_scan_mode mode;
-    uint64_t query;
+struct anti_entropy_scan { // the detail of a disk read
     struct node_id peer;
     uint64_t number;  // number of the peer's message, or of this node's batch of jobs
     uint16_t index;   // position of the job in the batch being compared
@@ -144,8 +134,6 @@ struct anti_entropy {
     bool is_walking, is_unsettled;
     struct anti_entropy_page page;
     struct settled_jobs settled;
-    struct anti_entropy_scan *scans; // owned
-    size_t scan_count, scan_capacity;
     struct anti_entropy_request *requests; // owned
     size_t request_count, request_capacity;
     uint64_t number; // number of the latest page
@@ -174,9 +162,6 @@ void anti_entropy_send_cut(struct ledger *ledger, const struct node_id *from, co
 
 // Returns true if peers have copies of all our records, so this node can leave. Otherwise speeds up the sync.
 bool anti_entropy_is_synced(struct ledger *ledger);
-// Handles a row from a disk query.
-void anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row);
-void anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more);
 
 // Handlers for COMPARE, COMPARED and MISSING. Each returns false if the message is malformed.
 bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body);
@@ -187,25 +172,19 @@ bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, 
 
 // Starts a comparison that is due, or ends a page that has timed out. The context is the ledger.
 timer_callback anti_entropy_advance;
-// Submits a disk query under a new id, and keeps a copy of `shape`, which says what to do with the resulting
-// rows.
-void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,
-                        struct effect_query *query);
+// Starts a disk read with the ledger as its context, and a copy of `scan` as its detail.
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *scan,
+                        const struct effect_query *query, disk_row_callback *on_row,
+                        disk_done_callback *on_done);
 // Builds a disk query for the record ids or digests of the part of a job's history that is compared with a
 // peer. That part starts at `from_ms` if the peer chose a start, or at this node's retention limit if
 // `from_ms` is 0. The query borrows `name`.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms);
-// These two functions handle a row, and the end, of a disk query that this node runs to answer a peer's
-// COMPARE message.
-void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
-                            const struct event_row *row);
-void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan);
 // Decides how much of a job's history to compare with `job->keys`, and sets `job->recent_ms`. Returns false
 // if nothing needs to be compared.
 bool anti_entropy_plan(struct ledger *ledger, struct anti_entropy_job *job);
 bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name); // true for a per-node job
-void anti_entropy_scan_deinit(struct anti_entropy_scan *scan);
-void anti_entropy_page_clear(struct anti_entropy_page *page); // keeps the memory for reuse
+void anti_entropy_page_clear(struct anti_entropy_page *page);                 // keeps the memory for reuse
 
 #endif

@@ -33,6 +33,32 @@ static bool holds_few_tasks(struct ledger *ledger, const struct node_id *peer, c
     return !node_id_is_among(peer, rank.nodes, rank.count);
 }
 
+static void compare_digests(const struct disk_read *read, const struct event_row *row)
+{
+    const struct anti_entropy_scan *scan = read->detail;
+    struct message_compared *compared = find_request(read->context, &scan->peer)->compared;
+    struct message_compared_job *job = &compared->differing[compared->count];
+    uint8_t digest[MESSAGE_DIGEST_SIZE];
+    assert(row->is.list.size == sizeof job->windows);
+    memcpy(&job->windows, row->is.list.data, sizeof job->windows);
+    message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), digest);
+    job->index = scan->index;
+    compared->count += memcmp(digest, scan->digest, sizeof digest) != 0;
+}
+
+static void on_compared(const struct disk_read *read)
+{
+    struct ledger *ledger = read->context;
+    const struct anti_entropy_scan *scan = read->detail;
+    struct anti_entropy_request *request = find_request(ledger, &scan->peer);
+    assert(request && request->reading > 0 && request->compared);
+    if (--request->reading)
+        return;
+    LINKS_SEND(ledger->net, &request->from, MESSAGE_COMPARED, message_compared_encode, request->compared);
+    free(request->compared);
+    *request = ledger->anti_entropy.requests[--ledger->anti_entropy.request_count];
+}
+
 // Starts the disk queries that answer a peer's COMPARE request. A request that arrives while the peer's
 // previous one is being answered is dropped; the peer will retry.
 static void query_disk(struct ledger *ledger, const struct node_id *from,
@@ -47,8 +73,7 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
         (struct anti_entropy_request){.from = *from, .reading = compare->count, .compared = compared};
     for (size_t i = 0; i < compare->count; i++) {
         const struct message_compare_job *job = &compare->jobs[i];
-        struct anti_entropy_scan scan = {
-            .mode = ANTI_ENTROPY_COMPARING, .peer = *from, .number = compare->number, .index = job->index};
+        struct anti_entropy_scan scan = {.peer = *from, .index = job->index};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, job->job, job->from_ms, compare->moment_ms);
         query.skips_digests = holds_few_tasks(ledger, from, job->job);
@@ -56,7 +81,7 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
         if (query.skips_digests && fleet_is_attached(ledger->fleet, from))
             query.keep_runs = 0;
         memcpy(scan.digest, job->digest, sizeof scan.digest);
-        anti_entropy_begin(ledger, &scan, &query);
+        anti_entropy_begin(ledger, &scan, &query, compare_digests, on_compared);
         if (worker_may_speak(ledger->jobs, from, MESSAGE_COMPARE, job->job))
             low_water_note_omitted(ledger->jobs, job->job, job->omitted_ms);
     }
@@ -91,28 +116,4 @@ bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, 
     if (count)
         query_disk(ledger, from, &compare);
     return is_well_formed;
-}
-
-void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
-                            const struct event_row *row)
-{
-    struct message_compared *compared = find_request(ledger, &scan->peer)->compared;
-    struct message_compared_job *job = &compared->differing[compared->count];
-    uint8_t digest[MESSAGE_DIGEST_SIZE];
-    assert(row->is.list.size == sizeof job->windows);
-    memcpy(&job->windows, row->is.list.data, sizeof job->windows);
-    message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), digest);
-    job->index = scan->index;
-    compared->count += memcmp(digest, scan->digest, sizeof digest) != 0;
-}
-
-void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan)
-{
-    struct anti_entropy_request *request = find_request(ledger, &scan->peer);
-    assert(request && request->reading > 0 && request->compared);
-    if (--request->reading)
-        return;
-    LINKS_SEND(ledger->net, &request->from, MESSAGE_COMPARED, message_compared_encode, request->compared);
-    free(request->compared);
-    *request = ledger->anti_entropy.requests[--ledger->anti_entropy.request_count];
 }

@@ -4,8 +4,6 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_view_cache.h"
@@ -15,8 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-void anti_entropy_scan_deinit(struct anti_entropy_scan *scan)
+static void scan_deinit(void *detail)
 {
+    struct anti_entropy_scan *scan = detail;
     for (size_t i = 0; i < scan->held_count; i++)
         free((void *)(uintptr_t)scan->held[i].data);
     free(scan->held);
@@ -35,9 +34,6 @@ void anti_entropy_deinit(struct anti_entropy *anti_entropy)
     anti_entropy_page_clear(&anti_entropy->page);
     free(anti_entropy->page.jobs);
     free(anti_entropy->page.peers);
-    for (size_t i = 0; i < anti_entropy->scan_count; i++)
-        anti_entropy_scan_deinit(&anti_entropy->scans[i]);
-    free(anti_entropy->scans);
     for (size_t i = 0; i < anti_entropy->request_count; i++)
         free(anti_entropy->requests[i].compared);
     free(anti_entropy->requests);
@@ -45,14 +41,13 @@ void anti_entropy_deinit(struct anti_entropy *anti_entropy)
     *anti_entropy = (struct anti_entropy){0};
 }
 
-void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,
-                        struct effect_query *query)
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *scan,
+                        const struct effect_query *query, disk_row_callback *on_row,
+                        disk_done_callback *on_done)
 {
-    struct anti_entropy *state = &ledger->anti_entropy;
-    struct anti_entropy_scan *scan = APPEND(state->scans, state->scan_count, state->scan_capacity);
-    *scan = *shape;
-    scan->query = query->query = query_id_new(ledger->self, QUERY_ANTI_ENTROPY);
-    outbox_query(&ledger->self->outbox, query);
+    disk_read_start(ledger->self, query,
+                    (struct disk_read){on_row, on_done, ledger, .detail = base_copy(scan, sizeof *scan),
+                                       .deinit_detail = scan_deinit});
 }
 
 // Builds the disk query for the part of a job's history that is compared. It covers only the range that both

@@ -5,7 +5,6 @@
 
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/net.h"
@@ -35,12 +34,16 @@ void audit_log_deinit(struct audit_log *log)
     free(log->clients);
 }
 
+static disk_row_callback on_row;
+static disk_done_callback on_rows_done;
+
 static void start_query(struct audit_log *log, struct audit_query asker, struct effect_query query)
 {
-    asker.id = query.query = query_id_new(log->net->self, QUERY_AUDIT);
+    asker.id = disk_read_start(
+        log->net->self, &query,
+        (struct disk_read){on_row, on_rows_done, .context = log, .on_failure = DISK_READ_END});
     asker.kind = query.kind;
     *APPEND(log->queries, log->query_count, log->query_capacity) = asker;
-    outbox_query(&log->net->self->outbox, &query);
 }
 
 static void reply_record(struct audit_log *log, uint64_t client, struct bytes record)
@@ -284,28 +287,31 @@ void audit_log_on_request(struct audit_log *log, uint64_t client, const struct c
     }
 }
 
-void audit_log_on_row(struct audit_log *log, uint64_t id, struct bytes row)
+static void on_row(const struct disk_read *read, const struct event_row *row)
 {
-    const struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &id);
+    struct audit_log *log = read->context;
+    const struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &read->id);
     assert(query);
     if (query->kind == EFFECT_QUERY_AUDIT)
-        reply_record(log, query->client, row);
+        reply_record(log, query->client, row->is.list);
     else if (query->client)
-        reply_log(log, query->client, row, query->kind == EFFECT_QUERY_AUDIT_ARRIVED);
+        reply_log(log, query->client, row->is.list, query->kind == EFFECT_QUERY_AUDIT_ARRIVED);
     else
         (void)links_send(log->net, &query->node,
-                         query->kind == EFFECT_QUERY_AUDIT_KEYS ? MESSAGE_AUDIT_WANT : MESSAGE_AUDIT, row);
+                         query->kind == EFFECT_QUERY_AUDIT_KEYS ? MESSAGE_AUDIT_WANT : MESSAGE_AUDIT,
+                         row->is.list);
 }
 
-void audit_log_on_rows_done(struct audit_log *log, uint64_t id, bool has_failed)
+static void on_rows_done(const struct disk_read *read)
 {
-    struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &id);
+    struct audit_log *log = read->context;
+    struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &read->id);
     assert(query);
     const bool is_behind = query->kind == EFFECT_QUERY_AUDIT_GAPS && (log->pull_count || log->failure_count);
     if (query->client)
-        reply_last(log, query->client, has_failed,
-                   has_failed  ? "cannot read the database; see the agent's log"
-                   : is_behind ? "another peer has not sent its history yet; this may be incomplete"
-                               : "");
+        reply_last(log, query->client, read->has_failed,
+                   read->has_failed ? "cannot read the database; see the agent's log"
+                   : is_behind      ? "another peer has not sent its history yet; this may be incomplete"
+                                    : "");
     *query = log->queries[--log->query_count];
 }

@@ -36,7 +36,5 @@ void audit_log_on_request(struct audit_log *log, uint64_t client,
 // These handle MESSAGE_AUDIT_WANT and MESSAGE_AUDIT. They return false if it is malformed.
 bool audit_log_on_want(struct audit_log *log, const struct node_id *from, struct bytes body);
 bool audit_log_on_entries(struct audit_log *log, const struct node_id *from, struct bytes body);
-void audit_log_on_row(struct audit_log *log, uint64_t id, struct bytes row);
-void audit_log_on_rows_done(struct audit_log *log, uint64_t id, bool has_failed);
 
 #endif

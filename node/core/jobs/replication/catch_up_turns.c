@@ -2,8 +2,6 @@
 
 #include "node/core/effect.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/replication/ledger.h"
@@ -20,6 +18,9 @@ void catch_up_deinit(struct catch_up *catch_up)
     *catch_up = (struct catch_up){0};
 }
 
+static disk_row_callback on_row;
+static disk_done_callback on_rows_done;
+
 // Looks up the oldest waiting offer on disk, unless a turn is in progress.
 static void next_turn(struct ledger *ledger)
 {
@@ -29,10 +30,9 @@ static void next_turn(struct ledger *ledger)
     struct catch_up_offer *offer = &state->offers[0];
     state->sender = offer->from;
     state->number = offer->number;
-    state->query = query_id_new(ledger->self, QUERY_CATCH_UP);
-    const struct effect_query query = {
-        .query = state->query, .kind = EFFECT_QUERY_MISSING, .job = "", .ids = buffer_view(&offer->ids)};
-    outbox_query(&ledger->self->outbox, &query);
+    const struct effect_query query = {.kind = EFFECT_QUERY_MISSING, .ids = buffer_view(&offer->ids)};
+    state->query =
+        disk_read_start(ledger->self, &query, (struct disk_read){on_row, on_rows_done, .context = ledger});
     buffer_deinit(&offer->ids);
     SORTED_REMOVE(state->offers, state->count, 0);
 }
@@ -66,20 +66,23 @@ bool catch_up_on_offer(struct ledger *ledger, const struct node_id *from, struct
     return true;
 }
 
-void catch_up_row(struct ledger *ledger, struct bytes missing)
+static void on_row(const struct disk_read *read, const struct event_row *row)
 {
+    struct ledger *ledger = read->context;
     struct catch_up *state = &ledger->catch_up;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    const struct message_offer reply = {
-        .number = state->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
+    const struct message_offer reply = {.number = state->number,
+                                        .ids = (const struct hash *)row->is.list.data,
+                                        .count = row->is.list.size / HASH_SIZE};
     message_offer_encode(&reply, &body);
     if (links_send(ledger->net, &state->sender, MESSAGE_MISSING, buffer_view(&body)) && reply.count)
         timer_start_lazy(&ledger->self->timers, &state->timer, ledger->self->now_ms + CATCH_UP_TURN_MS,
                          end_turn, ledger);
 }
 
-void catch_up_rows_done(struct ledger *ledger)
+static void on_rows_done(const struct disk_read *read)
 {
+    struct ledger *ledger = read->context;
     ledger->catch_up.query = 0;
     next_turn(ledger);
 }

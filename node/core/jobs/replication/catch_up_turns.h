@@ -47,9 +47,6 @@ void catch_up_deinit(struct catch_up *catch_up);
 bool catch_up_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body);
 // Notes a MESSAGE_CATCH_UP with `count` records. Call after queueing their disk writes.
 void catch_up_received(struct ledger *ledger, const struct node_id *from, size_t count);
-// These two functions receive the list of missing ids, and the end, of the disk lookup for an offer.
-void catch_up_row(struct ledger *ledger, struct bytes missing);
-void catch_up_rows_done(struct ledger *ledger);
 // Returns true while missing records are arriving. The history on disk may then have claims whose results are
 // still to come.
 bool catch_up_is_running(const struct ledger *ledger);

@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_JOBS_RUN_LOCAL_RUNS_H
 #define NODE_CORE_JOBS_RUN_LOCAL_RUNS_H
 
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/jobs/job/attempt_state.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/jobs/run/output_log.h"
@@ -111,6 +112,7 @@ struct runs {
     struct timeout batch_timer; // ends a step at that time if results are waiting
     struct coalesce held;
     struct run_name last_freed; // the last run that freed a slot by ending or being frozen
+    struct disk_read log_read;  // leads to log_resume_row() and log_resume_done()
 };
 
 void runs_deinit(struct runs *runs);

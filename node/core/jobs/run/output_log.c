@@ -4,7 +4,6 @@
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
@@ -160,14 +159,9 @@ static struct rate rate_of(const struct log *log)
 
 static void query_page(struct runs *runs, struct log *log)
 {
-    log->query = query_id_new(runs->self, QUERY_RUN_LOG);
-    const struct effect_query query = {.query = log->query,
-                                       .kind = EFFECT_QUERY_SEGMENTS,
-                                       .job = "",
-                                       .run = log->run,
-                                       .from = log->index,
-                                       .limit = LOG_PAGE_COUNT};
-    outbox_query(&runs->self->outbox, &query);
+    const struct effect_query query = {
+        .kind = EFFECT_QUERY_SEGMENTS, .run = log->run, .from = log->index, .limit = LOG_PAGE_COUNT};
+    log->query = disk_read_start(runs->self, &query, runs->log_read);
 }
 
 void log_resume(struct runs *runs, struct log *log, const uint64_t consumed[2])

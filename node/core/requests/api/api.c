@@ -248,12 +248,19 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
         finish_query(api, answer);
 }
 
-void api_rows_done(struct api *api, uint64_t query, bool failed)
+void api_disk_row(const struct disk_read *read, const struct event_row *row)
 {
-    struct answer *answer = answer_find(api->answers, query);
+    struct api *api = read->context;
+    api_row(api, read->id, row, &api->self->id);
+}
+
+void api_disk_done(const struct disk_read *read)
+{
+    struct api *api = read->context;
+    struct answer *answer = answer_find(api->answers, read->id);
     if (answer)
         peer_query_disk_done(api->ingest, answer);
-    api_peer_done(api, query, failed ? fleet_node_name(api->fleet, &api->self->id) : NULL);
+    api_peer_done(api, read->id, read->has_failed ? fleet_node_name(api->fleet, &api->self->id) : NULL);
 }
 
 static void continue_counting(struct api *api, struct answer *answer)

@@ -7,6 +7,7 @@
 #define NODE_CORE_REQUESTS_API_API_H
 
 #include "node/calendar/text/trigger_text.h"
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/scheduling/alerts/health_check.h"
@@ -60,7 +61,8 @@ void api_disk_failed(struct api *api);              // called when the disk has 
 // ignored if the query is no longer pending. `source` is the node that stored the row.
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source);
 void api_latest(struct api *api, uint64_t query, const struct message_health *latest);
-void api_rows_done(struct api *api, uint64_t query, bool failed); // the local disk has returned all rows
+disk_row_callback api_disk_row; // this and the next are for `answers.read`
+disk_done_callback api_disk_done;
 // Handles the end of one node's reply to `query`. `silent_node` is the node's name if it failed to reply,
 // otherwise NULL.
 void api_peer_done(struct api *api, uint64_t query, const char *silent_node);

@@ -2,8 +2,6 @@
 
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
@@ -11,6 +9,7 @@
 #include "node/core/jobs/replication/anti_entropy.h"
 #include "node/core/jobs/replication/catch_up_turns.h"
 #include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/ingest/ledger_apply.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/row_accessors.h"
@@ -96,10 +95,15 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
 
 // --- asking the disk ---
 
-static void start_query(struct ingest *ingest, enum query_owner owner, struct effect_query *query)
+static void apply_row(const struct disk_read *read, const struct event_row *row)
 {
-    query->query = query_id_new(ingest->self, owner);
-    outbox_query(&ingest->self->outbox, query);
+    ledger_apply_late(read->context, row, LATE_CLAIMS_DISK);
+}
+
+static void apply_outcome(const struct disk_read *read, const struct event_row *row)
+{
+    if (row->kind != EVENT_ROW_CLAIM)
+        apply_row(read, row);
 }
 
 // Reads the results and skip records of the table's unfinished occurrences, with one query for each range
@@ -114,17 +118,17 @@ static void read_outcomes(struct ingest *ingest, struct job *job)
             struct effect_query query = {
                 .kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = due->key.cause};
             if (is_open && !(i && hash_equal(&due[-1].key.cause, &due->key.cause)))
-                start_query(ingest, QUERY_OUTCOMES, &query);
+                disk_read_start(ingest->self, &query, (struct disk_read){apply_outcome, .context = ingest});
         } else if (is_open) {
             range.since_ms = range.since_ms ? range.since_ms : due->key.due_ms;
             range.until_ms = due->key.due_ms;
         } else if (range.since_ms) {
-            start_query(ingest, QUERY_OUTCOMES, &range);
+            disk_read_start(ingest->self, &range, (struct disk_read){apply_outcome, .context = ingest});
             range.since_ms = 0;
         }
     }
     if (range.since_ms)
-        start_query(ingest, QUERY_OUTCOMES, &range);
+        disk_read_start(ingest->self, &range, (struct disk_read){apply_outcome, .context = ingest});
     job->late->needs_outcomes = false;
 }
 
@@ -134,7 +138,7 @@ static void read_deferred(struct ingest *ingest, struct job *job)
 {
     struct effect_query query = anti_entropy_query(ingest->ledger, EFFECT_QUERY_OPEN, job->name, 0, 0);
     query.since_ms = MAX_OF(query.since_ms, job->late->since_ms);
-    start_query(ingest, QUERY_OPEN_CLAIMS, &query);
+    disk_read_start(ingest->self, &query, (struct disk_read){apply_row, .context = ingest});
     job->late->has_deferred = false;
 }
 

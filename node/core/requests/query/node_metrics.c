@@ -3,7 +3,6 @@
 #include "node/core/effect.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/membership/voter_view.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/job_health.h"
 #include "node/core/jobs/job/jobs.h"
@@ -21,6 +20,23 @@
 
 // --- disk usage ---
 
+static void on_row(const struct disk_read *read, const struct event_row *row)
+{
+    struct ingest *ingest = read->context;
+    struct node_metrics *report = &ingest->report;
+    struct reader reader = {.rest = row->is.list};
+    report->size_bytes = reader_u64(&reader);
+    report->size_max_bytes = reader_u64(&reader);
+    report->free_bytes = reader_u64(&reader);
+}
+
+static void on_rows_done(const struct disk_read *read)
+{
+    struct ingest *ingest = read->context;
+    ingest->report.query = 0;
+    ingest->report.received_ms = ingest->self->now_ms;
+}
+
 static bool load_disk_usage(struct ingest *ingest)
 {
     struct node_metrics *report = &ingest->report;
@@ -28,31 +44,11 @@ static bool load_disk_usage(struct ingest *ingest)
     if (report->received_ms && self->now_ms < report->received_ms + NODE_METRICS_SPACE_MS)
         return true;
     if (!report->query) {
-        report->query = query_id_new(self, QUERY_METRICS);
         report->queried_ms = self->now_ms;
-        outbox_query(&self->outbox,
-                     &(struct effect_query){.query = report->query, .kind = EFFECT_QUERY_SPACE});
+        report->query = disk_read_start(self, &(struct effect_query){.kind = EFFECT_QUERY_SPACE},
+                                        (struct disk_read){on_row, on_rows_done, .context = ingest});
     }
     return self->now_ms >= report->queried_ms + NODE_METRICS_SPACE_LATE_MS;
-}
-
-void node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
-{
-    struct node_metrics *report = &ingest->report;
-    if (query != report->query)
-        return;
-    struct reader reader = {.rest = row->is.list};
-    report->size_bytes = reader_u64(&reader);
-    report->size_max_bytes = reader_u64(&reader);
-    report->free_bytes = reader_u64(&reader);
-}
-
-void node_metrics_rows_done(struct ingest *ingest, uint64_t query)
-{
-    if (query != ingest->report.query)
-        return;
-    ingest->report.query = 0;
-    ingest->report.received_ms = ingest->self->now_ms;
 }
 
 // --- node metrics ---

@@ -9,7 +9,6 @@
 
 #include "proto/peer/message.h"
 
-struct event_row;
 struct ingest;
 
 enum {
@@ -30,9 +29,5 @@ struct node_metrics {
 // node_metrics_page_deinit.
 void node_metrics_page(struct ingest *ingest, const char *after, struct message_metrics *ret_page);
 void node_metrics_page_deinit(struct message_metrics *page);
-
-// These two functions handle the result row, and the end, of the disk usage query.
-void node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
-void node_metrics_rows_done(struct ingest *ingest, uint64_t query);
 
 #endif

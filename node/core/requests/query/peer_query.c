@@ -4,7 +4,6 @@
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
@@ -150,12 +149,12 @@ static void forward_query(struct ingest *ingest, struct answer *answer, const st
     query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }
 
-static void query_disk(struct ingest *ingest, const struct effect_query *query)
+static void query_disk(struct ingest *ingest, const struct effect_query *query, struct disk_read read)
 {
     // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
-    outbox_query(&ingest->self->outbox, query);
+    disk_read_start(ingest->self, query, read);
 }
 
 // Appends the local runs of `job` ("" for all) that have started and have no result yet. Call when a disk
@@ -211,7 +210,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     if (answer->kind == CONTROL_LOGS && looks_for_runs(query->kind))
         add_live_runs(ingest, query->job, &answer->live, &answer->live_count);
     query->wants_end = looks_for_runs(query->kind) && answer->kind != CONTROL_BACKUP;
-    query_disk(ingest, query);
+    query_disk(ingest, query, ingest->answers->read);
     if (!answer->counter && may_be_large(ingest, answer, query))
         answer->deferred = base_copy(query, sizeof *query);
     else if (!answer->local)
@@ -283,7 +282,7 @@ bool peer_query_node(struct ingest *ingest, struct answer *answer, struct effect
     begin_query(ingest, answer, query);
     if (node_id_equal(node, &ingest->self->id)) {
         answer->waiting = 1;
-        query_disk(ingest, query);
+        query_disk(ingest, query, ingest->answers->read);
     } else {
         const struct message_query message = message_of(answer, query);
         query_peers(ingest, answer, &message, node, 1);
@@ -449,8 +448,10 @@ static bool is_shown_all(const struct ingest *ingest, const struct peer_query_in
     return worker_rule_to(ingest->fleet, &incoming->from, MESSAGE_REPLY) == WORKER_ALLOWED;
 }
 
-// Starts the database query that a peer has requested. peer_query_row() and peer_query_rows_done() send the
-// results back to the peer.
+static disk_row_callback on_row;
+static disk_done_callback on_rows_done;
+
+// Starts the database query that a peer has requested. Its callbacks send the results back.
 static void query_history(struct ingest *ingest, const struct node_id *from,
                           const struct message_query *message)
 {
@@ -460,7 +461,7 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
     struct peer_query_incoming *incoming =
         APPEND(ingest->queries, ingest->query_count, ingest->query_capacity);
     *incoming = (struct peer_query_incoming){
-        .from = *from, .number = message->number, .query = query_id_new(ingest->self, QUERY_PEER)};
+        .from = *from, .number = message->number, .query = ++ingest->self->last_id};
     incoming->wants_executors = kind != EFFECT_QUERY_CAUSE;
     incoming->is_barrier = kind == EFFECT_QUERY_CAUSE && hash_is_zero(&message->cause);
     memcpy(incoming->job, message->job, sizeof incoming->job);
@@ -484,7 +485,8 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
         topics_subscribe_node(ingest->answers, from, topics_of_query(&query));
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
-    query_disk(ingest, &query);
+    query_disk(ingest, &query,
+               (struct disk_read){on_row, on_rows_done, .context = ingest, .on_failure = DISK_READ_FORWARD});
 }
 
 bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum message_type type,
@@ -576,11 +578,10 @@ static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *in
     memcpy(kept->job, entry->job, sizeof kept->job);
 }
 
-void peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
+static void on_row(const struct disk_read *read, const struct event_row *row)
 {
-    struct peer_query_incoming *incoming = find_incoming(ingest, query);
-    if (!incoming)
-        return;
+    struct ingest *ingest = read->context;
+    struct peer_query_incoming *incoming = find_incoming(ingest, read->id);
     if (row->kind == EVENT_ROW_LOG_ENTRY)
         hold_log_entry(ingest, incoming, &row->is.log_entry);
     else if (row->kind != EVENT_ROW_LIST)
@@ -591,11 +592,10 @@ void peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
         send_reply(ingest, incoming, &(struct message_reply){.history_end = row->is.list});
 }
 
-void peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
+static void on_rows_done(const struct disk_read *read)
 {
-    struct peer_query_incoming *incoming = find_incoming(ingest, query);
-    if (!incoming)
-        return;
+    struct ingest *ingest = read->context;
+    struct peer_query_incoming *incoming = find_incoming(ingest, read->id);
     flush_held(ingest, incoming);
     struct run_id live[LIMIT_RUNNING_COUNT_MAX];
     int64_t started_ms[LIMIT_RUNNING_COUNT_MAX];
@@ -615,7 +615,7 @@ void peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
         started_ms[reply.live_count] = incoming->live[reply.live_count].started_ms;
     }
     // Without a reply, the requester times out and marks its result incomplete, or its records unconfirmed
-    if (!failed && (!incoming->is_barrier || ingest->self->storage == EVENT_STORAGE_OK))
+    if (!read->has_failed && (!incoming->is_barrier || ingest->self->storage == EVENT_STORAGE_OK))
         send_reply(ingest, incoming, &reply);
     incoming_deinit(incoming);
     *incoming = ingest->queries[--ingest->query_count];

@@ -13,7 +13,6 @@
 
 struct answer;
 struct effect_query;
-struct event_row;
 struct frame;
 struct ingest;
 struct job;
@@ -82,10 +81,6 @@ bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from)
 // Forwards the result of the local runner's preflight check (whether a job could run here) to the node that
 // asked for it.
 void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame);
-// These two functions handle the results of a database query that this node runs for a peer: the first
-// handles one row, the second the end of the query. Both ignore an unknown query id.
-void peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
-void peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed);
 
 // Returns true if this node may query others about the job `name` ("" for all jobs). A worker may only if the
 // job is pinned to it, and otherwise answers from its own disk.

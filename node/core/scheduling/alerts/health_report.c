@@ -6,8 +6,6 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -16,6 +14,7 @@
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/jobs/job/signer_check.h"
 #include "node/core/jobs/job/worker_scope.h"
 #include "node/core/scheduling/alerts/health_check.h"
 #include "node/core/scheduling/alerts/overdue.h"
@@ -61,29 +60,20 @@ static bool is_responsible(const struct job *job)
 
 // --- reading history ---
 
-static void read_disk(struct schedule *schedule, struct job *job)
-{
-    struct health *health = &schedule->sources->health;
-    if (jobs_health(job)->is_queried ||
-        (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->spec.has_alert_trigger))
-        return;
-    edit(job)->is_queried = true;
-    health->query_count++;
-    const struct effect_query query = {
-        .query = query_id_for_job(schedule->self, QUERY_HEALTH, job->index),
-        .kind = EFFECT_QUERY_RUNS,
-        .job = job->name,
-        .since_ms = job->spec.has_alert_trigger ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
-        .until_ms = schedule->self->wall_ms,
-        .limit = job->spec.has_alert_trigger ? READ_CHANNEL_COUNT : READ_COUNT};
-    outbox_query(&schedule->self->outbox, &query);
-}
+enum purpose {           // the detail of a disk read
+    READ_RECENT,         // a job's recent runs
+    READ_LATEST,         // its last success and failure, however old
+    READ_OFFLINE_LATEST, // the same for the tasks of an offline node
+};
 
-void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+static void on_row(const struct disk_read *read, const struct event_row *row)
 {
+    struct schedule *schedule = read->context;
+    const enum purpose *purpose = read->detail;
     const bool is_outcome = row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP;
     struct job *job = is_outcome ? jobs_find(schedule->jobs, row_job(row)) : NULL;
-    if (!job || fleet_is_expelled(schedule->fleet, &row->signer))
+    if (!job || fleet_is_expelled(schedule->fleet, &row->signer) ||
+        !signer_counts(signer_check(schedule->jobs, row)))
         return;
     const struct ledger_result *result = &row->is.result;
     jobs_wake(schedule->jobs, job);
@@ -94,27 +84,54 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
         outcomes_add_node_row(schedule->jobs, row);
         outcomes_add_task_row(schedule->jobs, row);
     }
-    if (query_id_owner(query) == QUERY_OFFLINE_LATEST)
+    if (*purpose == READ_OFFLINE_LATEST)
         return;
     if (row->kind == EVENT_ROW_RESULT)
         outcomes_add_result(schedule->jobs, job, result);
     else
         outcomes_add_skip(schedule->jobs, job, &row->is.skip);
     struct alert alert;
-    if (job->spec.has_alert_trigger && query_id_owner(query) == QUERY_HEALTH &&
-        row->kind == EVENT_ROW_RESULT && result->status == LEDGER_OK && result->count == 1 &&
-        alert_decode(&result->occurrence.cause, &alert))
+    if (job->spec.has_alert_trigger && *purpose == READ_RECENT && row->kind == EVENT_ROW_RESULT &&
+        result->status == LEDGER_OK && result->count == 1 && alert_decode(&result->occurrence.cause, &alert))
         attempts_result(&job->attempts, result, &row->signer);
 }
 
-void health_report_rows_done(struct schedule *schedule, uint64_t query)
+static void on_rows_done(const struct disk_read *read)
 {
-    struct job *job = schedule->jobs->by_index[query_id_job_index(query)];
+    struct schedule *schedule = read->context;
+    const enum purpose *purpose = read->detail;
+    struct job *job = schedule->jobs->by_index[read->job_index];
     schedule->sources->health.query_count--;
-    if (job && query_id_owner(query) == QUERY_LATEST)
+    if (job && *purpose == READ_LATEST)
         edit(job)->metrics_read = jobs_health(job)->metrics_queried;
-    else if (job && query_id_owner(query) == QUERY_HEALTH)
+    else if (job && *purpose == READ_RECENT)
         edit(job)->is_read = jobs_health(job)->is_queried;
+}
+
+static void start_read(struct schedule *schedule, const struct job *job, enum purpose purpose,
+                       const struct effect_query *query)
+{
+    schedule->sources->health.query_count++;
+    disk_read_start(schedule->self, query,
+                    (struct disk_read){on_row, on_rows_done, .context = schedule,
+                                       .detail = base_copy(&purpose, sizeof purpose),
+                                       .job_index = job->index});
+}
+
+static void read_disk(struct schedule *schedule, struct job *job)
+{
+    struct health *health = &schedule->sources->health;
+    if (jobs_health(job)->is_queried ||
+        (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->spec.has_alert_trigger))
+        return;
+    edit(job)->is_queried = true;
+    const struct effect_query query = {
+        .kind = EFFECT_QUERY_RUNS,
+        .job = job->name,
+        .since_ms = job->spec.has_alert_trigger ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
+        .until_ms = schedule->self->wall_ms,
+        .limit = job->spec.has_alert_trigger ? READ_CHANNEL_COUNT : READ_COUNT};
+    start_read(schedule, job, READ_RECENT, &query);
 }
 
 // --- sending reports ---
@@ -249,17 +266,15 @@ void health_report_tick(struct schedule *schedule)
         health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
 }
 
-static void recall(struct schedule *schedule, const struct job *job, enum query_owner owner,
+static void recall(struct schedule *schedule, const struct job *job, enum purpose purpose,
                    struct node_id target)
 {
-    schedule->sources->health.query_count++;
-    outbox_query(&schedule->self->outbox,
-                 &(struct effect_query){.query = query_id_for_job(schedule->self, owner, job->index),
-                                        .kind = EFFECT_QUERY_LATEST,
-                                        .job = job->name,
-                                        .target = target,
-                                        .until_ms = schedule->self->wall_ms,
-                                        .limit = RECALL_COUNT});
+    start_read(schedule, job, purpose,
+               &(struct effect_query){.kind = EFFECT_QUERY_LATEST,
+                                      .job = job->name,
+                                      .target = target,
+                                      .until_ms = schedule->self->wall_ms,
+                                      .limit = RECALL_COUNT});
 }
 
 bool health_report_load(struct schedule *schedule, struct job *job)
@@ -268,7 +283,7 @@ bool health_report_load(struct schedule *schedule, struct job *job)
     if (own->metrics_queried || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
         return own->metrics_read;
     own->metrics_queried = true;
-    recall(schedule, job, QUERY_LATEST, jobs_target(schedule->jobs, job));
+    recall(schedule, job, READ_LATEST, jobs_target(schedule->jobs, job));
     return false;
 }
 
@@ -288,7 +303,7 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
         if (health->query_count >= HEALTH_QUERY_COUNT_MAX)
             return;
         edit(job)->has_run_record = true;
-        recall(schedule, job, QUERY_OFFLINE_LATEST, row_record_page(0));
+        recall(schedule, job, READ_OFFLINE_LATEST, row_record_page(0));
         return; // its nodes are next
     }
     for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
@@ -301,7 +316,7 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
         if (health->query_count >= HEALTH_QUERY_COUNT_MAX)
             return;
         outcomes_set_recalled(job, &node->id);
-        recall(schedule, job, QUERY_OFFLINE_LATEST, node->id);
+        recall(schedule, job, READ_OFFLINE_LATEST, node->id);
     }
     edit(job)->recall_ms = self->now_ms;
 }

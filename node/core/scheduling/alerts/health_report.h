@@ -16,7 +16,6 @@
 
 #include "proto/peer/message.h"
 
-struct event_row;
 struct job;
 struct schedule;
 
@@ -37,11 +36,6 @@ void health_report_request(struct schedule *schedule,
 // malformed.
 bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
                             struct bytes body);
-
-// These functions handle a disk query for a job's history: the first gets each row, and the second the end of
-// the query.
-void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
-void health_report_rows_done(struct schedule *schedule, uint64_t query);
 
 // Returns true if the alert channels are owed nothing about the job for as long as it is quiet
 // (quiet_jobs.h).

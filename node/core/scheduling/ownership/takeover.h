@@ -55,6 +55,7 @@
 
 #include "crdt/avl_tree.h"
 #include "node/core/effect.h"
+#include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -62,7 +63,6 @@
 #include "proto/peer/message.h"
 #include "proto/record/ledger_records.h"
 
-struct event_row;
 struct job;
 struct job_takeover_peer;
 struct attempts_row;
@@ -217,7 +217,8 @@ void takeover_flush(struct takeovers *takeovers); // sends queued requests; call
 // Completes the takeover if every queried node has replied, is dead or is overdue. Call when the membership
 // view changes.
 void takeover_check(struct takeovers *takeovers, struct job *job);
-void takeover_on_mark_read(struct takeovers *takeovers); // a QUERY_LOW_WATER has ended
+disk_row_callback takeover_on_mark; // this and the next are for `jobs.low_water_read`
+disk_done_callback takeover_on_mark_read;
 // Gives up ownership of the job, or stops taking it over. The job's attempts that have not started on this
 // node are abandoned permanently.
 void takeover_drop(struct takeovers *takeovers, struct job *job);
@@ -293,9 +294,6 @@ bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *
 // Starts the queries for the next page. Call when all collected records are sent.
 void takeover_records_next_page(struct takeovers *takeovers, struct takeover_answer *answer);
 void takeover_records_free(struct takeover_answer *answer); // may be called more than once
-// These two functions receive the rows, and the end, of a disk query made for a takeover reply.
-void takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);
-void takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 
 // --- runs without a due time (takeover_events.c) ---
 

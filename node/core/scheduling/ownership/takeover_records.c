@@ -7,8 +7,6 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/outbox.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
@@ -51,26 +49,29 @@ void takeover_records_free(struct takeover_answer *answer)
 
 // --- collecting records for a reply ---
 
+static disk_row_callback on_row;
+static disk_done_callback on_rows_done;
+
 static void send_query(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
 {
     const struct takeover_query *query = &answer->queries[index];
     answer->unfinished++;
     // The first query for each job also reads its low-water mark, which pruning may have raised
-    outbox_query(&takeovers->self->outbox,
-                 &(struct effect_query){.query = answer->first_query + index,
+    const struct effect_query filter = {.query = answer->first_query + index,
                                         .kind = query->kind,
                                         .job = answer->items[query->item].request.job,
                                         .cause = query->cause,
                                         .since_ms = query->since_ms,
                                         .until_ms = query->until_ms,
                                         .limit = query->limit,
-                                        .wants_end = !index || query[-1].item != query->item});
+                                        .wants_end = !index || query[-1].item != query->item};
+    disk_read_start(takeovers->self, &filter, (struct disk_read){on_row, on_rows_done, .context = takeovers});
 }
 
 static void start_query(struct takeovers *takeovers, struct takeover_answer *answer,
                         struct takeover_query query)
 {
-    const uint64_t id = query_id_new(takeovers->self, QUERY_TAKEOVER);
+    const uint64_t id = ++takeovers->self->last_id;
     if (!answer->query_count)
         answer->first_query = id;
     assert(query.item < answer->item_count);
@@ -308,10 +309,11 @@ static bool is_task_of_known_run(const struct takeovers *takeovers, const struct
     return job && jobs_is_task(job, &key.target) && attempts_is_handled(&job->attempts, &run);
 }
 
-void takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
+static void on_row(const struct disk_read *read, const struct event_row *row)
 {
+    struct takeovers *takeovers = read->context;
     struct takeover_query query;
-    struct takeover_answer *answer = find_query(takeovers, number, &query);
+    struct takeover_answer *answer = find_query(takeovers, read->id, &query);
     if (!answer)
         return;
     size_t size = row->envelope.size;
@@ -347,10 +349,11 @@ bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *
     return replication_send(takeovers->ledger, &answer->to, envelopes + first, answer->sent_count - first);
 }
 
-void takeover_rows_done(struct takeovers *takeovers, uint64_t number)
+static void on_rows_done(const struct disk_read *read)
 {
+    struct takeovers *takeovers = read->context;
     struct takeover_query query;
-    struct takeover_answer *answer = find_query(takeovers, number, &query);
+    struct takeover_answer *answer = find_query(takeovers, read->id, &query);
     if (!answer)
         return;
     answer->unfinished--;

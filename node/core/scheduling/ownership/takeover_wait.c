@@ -8,6 +8,7 @@
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/remote_dispatch.h"
 #include "node/ledger/attempt_table.h"
@@ -63,8 +64,16 @@ void takeover_wait_on_reply(struct takeovers *takeovers, const struct node_id *f
     state->takeover_silent_until_ms = 0;
 }
 
-void takeover_on_mark_read(struct takeovers *takeovers)
+void takeover_on_mark(const struct disk_read *read, const struct event_row *row)
 {
+    const struct takeovers *takeovers = read->context;
+    if (row->kind == EVENT_ROW_LIST)
+        low_water_load(takeovers->jobs, row->is.list);
+}
+
+void takeover_on_mark_read(const struct disk_read *read)
+{
+    struct takeovers *takeovers = read->context;
     assert(takeovers->jobs->low_water_reads > 0);
     if (--takeovers->jobs->low_water_reads)
         return;

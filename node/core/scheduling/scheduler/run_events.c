@@ -32,8 +32,6 @@
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/cause_data.h"
-#include "proto/base/bytes.h"
-#include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
@@ -549,19 +547,21 @@ void run_events_output(struct schedule *schedule, const struct event_output *out
     finish_if_over(schedule, run);
 }
 
-void run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+void run_events_row(const struct disk_read *read, const struct event_row *row)
 {
-    struct run *run = runs_find_query(schedule->runs, query);
+    struct schedule *schedule = read->context;
+    struct run *run = runs_find_query(schedule->runs, read->id);
     if (run && row->kind == EVENT_ROW_SEGMENT)
         log_resume_row(&run->log, &row->is.segment);
 }
 
-void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
+void run_events_rows_done(const struct disk_read *read)
 {
-    struct run *run = runs_find_query(schedule->runs, query);
+    struct schedule *schedule = read->context;
+    struct run *run = runs_find_query(schedule->runs, read->id);
     if (!run)
         return;
-    log_resume_done(schedule->runs, &run->log, more);
+    log_resume_done(schedule->runs, &run->log, read->has_more);
     finish_if_over(schedule, run);
 }
 

@@ -6,11 +6,9 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_RUN_EVENTS_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_RUN_EVENTS_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "node/core/fleet/state/disk_read.h"
 
 struct event_output;
-struct event_row;
 struct frame;
 struct hash;
 struct job;
@@ -24,8 +22,8 @@ void run_events_output(struct schedule *schedule, const struct event_output *out
 void run_events_resume(struct schedule *schedule);
 // These two functions handle the rows and the end of the disk query that finds the stored output of a run
 // inherited from the previous process.
-void run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
-void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more);
+disk_row_callback run_events_row;
+disk_done_callback run_events_rows_done;
 // Sends the runner the results of the upstream jobs that triggered a run, so that it can verify that the run
 // may start. `cause` is the id that identifies the triggered run. Returns false if there is no such run.
 bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause);

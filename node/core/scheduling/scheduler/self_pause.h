@@ -14,7 +14,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct event_row;
 struct job;
 struct schedule;
 
@@ -24,9 +23,5 @@ void self_pause_update(struct schedule *schedule, struct job *job);
 // Returns the wall time of the failure that tripped the breaker, or 0 if it has not tripped or this node is
 // not the owner.
 int64_t self_pause_ms(const struct schedule *schedule, const struct job *job);
-// These two functions handle a row, and the end, of the disk query that reads a job's most recent outcomes to
-// count its consecutive failures.
-void self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
-void self_pause_rows_done(struct schedule *schedule, uint64_t query);
 
 #endif

@@ -37,10 +37,7 @@ void inbox_upkeep_deinit(struct deliveries *deliveries)
 {
     while (deliveries->count)
         free_inbox(deliveries->items[deliveries->count - 1]);
-    for (size_t i = 0; i < deliveries->read_count; i++)
-        buffer_deinit(&deliveries->reads[i].rows);
     free(deliveries->items);
-    free(deliveries->reads);
 }
 
 // --- deliveries whose trigger is gone ---

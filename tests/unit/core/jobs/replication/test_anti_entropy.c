@@ -38,8 +38,8 @@ static struct effect_query answer_query(enum effect_query_kind kind, struct byte
     struct event_row row = {.kind = EVENT_ROW_LIST, .is.list = list};
     if (kind == EFFECT_QUERY_RECORDS)
         row = (struct event_row){.kind = EVENT_ROW_RESULT, .envelope = list};
-    anti_entropy_row(ledger, query.query, &row);
-    anti_entropy_rows_done(ledger, query.query, false);
+    disk_read_on_row(&core->self, query.query, &row);
+    disk_read_on_done(&core->self, query.query, false, false);
     return query;
 }
 
@@ -270,8 +270,10 @@ static void only_missing_records_of_an_offer_are_requested(void **state)
     core->self.storage = EVENT_STORAGE_OK;
     assert_true(catch_up_on_offer(ledger, &replica, buffer_view(&body)));
     assert_int_equal(support_core_next(core, EFFECT_QUERY)->is.query.kind, EFFECT_QUERY_MISSING);
-    catch_up_row(ledger, bytes_of(records[1].b, sizeof records[1]));
-    catch_up_rows_done(ledger);
+    disk_read_on_row(
+        &core->self, ledger->catch_up.query,
+        &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = bytes_of(records[1].b, sizeof records[1])});
+    disk_read_on_done(&core->self, ledger->catch_up.query, false, false);
     assert_int_equal(message_offer_decode(support_core_last_sent(core, &replica, MESSAGE_MISSING), &lack), 0);
     assert_int_equal(lack.number, 9);
     assert_int_equal(lack.count, 1);
@@ -283,8 +285,10 @@ static bool serves_next_offer(void)
 {
     if (!support_core_next(core, EFFECT_QUERY))
         return false;
-    catch_up_row(ledger, bytes_of(records, sizeof records));
-    catch_up_rows_done(ledger);
+    disk_read_on_row(
+        &core->self, ledger->catch_up.query,
+        &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = bytes_of(records, sizeof records)});
+    disk_read_on_done(&core->self, ledger->catch_up.query, false, false);
     return true;
 }
 

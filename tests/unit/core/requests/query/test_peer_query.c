@@ -113,7 +113,7 @@ static void answer_merges_replies_of_all_nodes(void **state)
     support_core_advance(core, 60000);
     const uint64_t query = ask_for_runs();
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_QUERY_RUNS), 1);
-    api_rows_done(&core->api, query, false);
+    disk_read_on_done(&core->self, query, false, false);
     assert_int_equal(read_replies().exit_status, UINT32_MAX); // the other node has not replied yet
     peer_replies(query, 1, false);
     peer_replies(query, 1, false); // a duplicate is ignored
@@ -127,7 +127,7 @@ static void node_that_times_out_is_reported(void **state)
 {
     (void)state;
     const uint64_t query = ask_for_runs();
-    api_rows_done(&core->api, query, false);
+    disk_read_on_done(&core->self, query, false, false);
     support_core_advance(core, QUERY_TIMEOUT_MS - 1);
     (void)timer_queue_run(&core->self.timers, core->self.now_ms);
     assert_int_equal(core->answers.count, 1);
@@ -142,7 +142,7 @@ static void node_that_times_out_is_reported(void **state)
 static void query_is_repeated_a_few_times_if_its_link_breaks(void **state)
 {
     (void)state;
-    api_rows_done(&core->api, ask_for_runs(), false);
+    disk_read_on_done(&core->self, ask_for_runs(), false, false);
     for (size_t i = 0; i <= QUERY_RESEND_COUNT_MAX; i++) {
         assert_int_equal(core->answers.count, 1);
         peer_reply_disconnected(&core->api, &other);
@@ -163,7 +163,7 @@ static void receive_unsupported(enum message_type type, struct bytes rejected)
 static void an_unsupported_query_ends_at_once_as_incomplete(void **state)
 {
     (void)state;
-    api_rows_done(&core->api, ask_for_runs(), false);
+    disk_read_on_done(&core->self, ask_for_runs(), false, false);
     const struct bytes query = support_core_last_sent(core, &other, MESSAGE_QUERY_RUNS);
     receive_unsupported(MESSAGE_QUERY_QUEUE, query);
     receive_unsupported(MESSAGE_QUERY_RUNS, bytes_of_text("another query"));
@@ -216,12 +216,12 @@ static void record_with_many_rows_is_sent_once(void **state)
     receive_query(MESSAGE_QUERY_RUNS);
     const uint64_t query = support_core_next(core, EFFECT_QUERY)->is.query.query;
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .record = {{1}}, .envelope = bytes_of_text("one")};
-    peer_query_row(&core->ingest, query, &row);
+    disk_read_on_row(&core->self, query, &row);
     row.index = 1;
-    peer_query_row(&core->ingest, query, &row);
+    disk_read_on_row(&core->self, query, &row);
     row.record.b[0] = 2;
-    peer_query_row(&core->ingest, query, &row);
-    peer_query_rows_done(&core->ingest, query, false);
+    disk_read_on_row(&core->self, query, &row);
+    disk_read_on_done(&core->self, query, false, false);
     // One message with the rows and one that ends the reply
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_REPLY), 2);
     assert_true(last_reply(&arena).done);
@@ -231,7 +231,7 @@ static void record_with_many_rows_is_sent_once(void **state)
     assert_int_equal(message_reply_decode(first, &arena, &rows), 0);
     assert_int_equal(rows.envelopes.count, 2);
     arena_deinit(&arena);
-    peer_query_row(&core->ingest, query, &row); // the query has finished
+    disk_read_on_row(&core->self, query, &row); // the query has finished
     assert_int_equal(core->ingest.query_count, 0);
 }
 
@@ -245,11 +245,11 @@ static void long_reply_waits_for_the_link_to_drain(void **state)
     links_set_open(&core->net, link, &other);
     link->unread_size = (size_t)3 * LINKS_FLOOD_BYTES;
     for (uint8_t i = 0; i < 3; i++)
-        peer_query_row(&core->ingest, query,
-                       &(struct event_row){.kind = EVENT_ROW_RESULT,
-                                           .record = {{i}},
-                                           .envelope = bytes_of(filling, sizeof filling)});
-    peer_query_rows_done(&core->ingest, query, false);
+        disk_read_on_row(&core->self, query,
+                         &(struct event_row){.kind = EVENT_ROW_RESULT,
+                                             .record = {{i}},
+                                             .envelope = bytes_of(filling, sizeof filling)});
+    disk_read_on_done(&core->self, query, false, false);
     links_flush_replies(&core->net, link);
     assert_true(link->replies.size > 3 * sizeof filling);
     links_drained(&core->net, link->id);

@@ -2,7 +2,6 @@
 // takeover completes.
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/fleet/state/query_id.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/launch_request.h"
 #include "proto/base/arena.h"
@@ -265,9 +264,8 @@ static struct message_promise_job answer_to(size_t number)
 // Completes all pending store queries with no rows.
 static void end_queries(void)
 {
-    uint64_t next = query_id_new(&core->self, QUERY_TAKEOVER);
-    for (uint64_t query = next - core->self.last_query + 1; query < next; query++)
-        takeover_rows_done(&core->takeovers, query);
+    for (uint64_t query = 1, last = core->self.last_id; query <= last; query++)
+        disk_read_on_done(&core->self, query, false, false);
 }
 
 static void become_durable(void)
@@ -369,7 +367,7 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
     for (size_t i = 0; i <= TAKEOVER_ANSWER_SIZE_MAX / sizeof filling; i++) {
         struct event_row row = {.kind = EVENT_ROW_RESULT, .envelope = bytes_of(filling, sizeof filling)};
         memcpy(&row.record, &i, sizeof i);
-        takeover_row(&core->takeovers, answer->first_query + 1, &row);
+        disk_read_on_row(&core->self, answer->first_query + 1, &row);
     }
     settle();
     assert_string_equal(answer_to(1).job, "main/report");
@@ -391,10 +389,10 @@ static void a_reply_for_many_tasks_is_sent_whole_as_the_link_drains(void **state
     const struct takeover_answer *answer = core->takeovers.answers[0];
     core->self.directory.nodes.count += 10000;
     for (uint8_t i = 0; i < 120; i++)
-        takeover_row(&core->takeovers, answer->first_query,
-                     &(struct event_row){.kind = EVENT_ROW_RESULT,
-                                         .record = {{i}},
-                                         .envelope = bytes_of(filling, sizeof filling)});
+        disk_read_on_row(&core->self, answer->first_query,
+                         &(struct event_row){.kind = EVENT_ROW_RESULT,
+                                             .record = {{i}},
+                                             .envelope = bytes_of(filling, sizeof filling)});
     core->self.directory.nodes.count -= 10000;
     struct link *link = links_add(&core->net, 2, false);
     links_set_open(&core->net, link, &other);
@@ -425,13 +423,13 @@ static void records_beyond_the_size_of_a_reply_follow_in_pages(void **state)
     become_durable();
     while (!answer->arrival_ms) {
         for (unsigned i = 0; i < RECORD_COUNT; i++)
-            takeover_row(&core->takeovers, answer->first_query,
-                         &(struct event_row){.kind = i % 3 ? EVENT_ROW_RESULT : EVENT_ROW_CLAIM,
-                                             .record = {{(uint8_t)(i * 77)}},
-                                             .envelope = bytes_of(filling, sizeof filling)});
+            disk_read_on_row(&core->self, answer->first_query,
+                             &(struct event_row){.kind = i % 3 ? EVENT_ROW_RESULT : EVENT_ROW_CLAIM,
+                                                 .record = {{(uint8_t)(i * 77)}},
+                                                 .envelope = bytes_of(filling, sizeof filling)});
         assert_true(answer->records.count < RECORD_COUNT / 3);
         assert_int_equal(answer->unfinished, 1);
-        takeover_rows_done(&core->takeovers, answer->first_query);
+        disk_read_on_done(&core->self, answer->first_query, false, false);
         links_drained(&core->net, answer->link);
         takeover_settled(&core->takeovers);
     }
@@ -510,7 +508,7 @@ static void reply_omits_claims_that_the_requester_already_has(void **state)
     rows[3].signer = core->self.id;
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         rows[i].record.b[0] = (uint8_t)i;
-        takeover_row(&core->takeovers, answer->first_query, &rows[i]);
+        disk_read_on_row(&core->self, answer->first_query, &rows[i]);
         assert_int_equal(answer->records.count, i);
     }
 }

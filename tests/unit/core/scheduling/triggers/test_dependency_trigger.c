@@ -103,7 +103,7 @@ static size_t count_joined(struct job *job)
 {
     (void)count_due(job);
     for (const struct effect *effect; (effect = support_core_next(core, EFFECT_QUERY)); (void)count_due(job))
-        joins_rows_done(&core->sources, effect->is.query.query, false);
+        disk_read_on_done(&core->self, effect->is.query.query, false, false);
     return count_due(job);
 }
 
