@@ -14,14 +14,16 @@
 
 enum { CLIENT_COUNT_MAX = BOUND(32, 1), IDLE_MS = 1500 };
 
+struct want { // the detail of a disk read
+    struct node_id node;
+    struct chunk_message message;
+    uint64_t polled_bytes; // for a poll, the size of the content; otherwise 0
+    uint64_t received_ms;
+};
+
 struct chunk_client { // a node that has asked lately
     struct node_id node;
-    struct want {
-        struct chunk_message message;
-        uint64_t polled_bytes; // for a poll, the size of the content; otherwise 0
-        uint64_t received_ms;
-    } * wants; // those that wait for the disk, oldest first
-    size_t count, capacity;
+    size_t count; // of its wants that wait for the disk
     struct timeout timer;
 };
 
@@ -29,7 +31,6 @@ static void free_client(struct contents *contents, size_t at)
 {
     struct chunk_client *client = contents->clients[at];
     timer_stop(&contents->self->timers, &client->timer);
-    free(client->wants);
     free(client);
     SORTED_REMOVE(contents->clients, contents->client_count, at);
 }
@@ -88,34 +89,34 @@ void chunk_server_send_map(struct contents *contents, const struct node_id *to, 
     LINKS_SEND(contents->net, to, MESSAGE_CHUNK_MAP, chunk_map_encode, map);
 }
 
-static void send_slice(struct contents *contents, const struct node_id *to, const struct want *want,
-                       struct bytes packed)
+static void send_slice(const struct disk_read *read, const struct event_row *row)
 {
+    struct contents *contents = read->context;
+    const struct want *want = read->detail;
+    const struct bytes packed = row->is.list;
     struct chunk_message reply = want->message;
     const size_t rest = packed.size - MIN_OF(packed.size, (size_t)reply.offset);
     reply.data = bytes_of(rest ? packed.data + reply.offset : NULL, MIN_OF(rest, (size_t)reply.size));
     reply.size = (uint16_t)packed.size;
     reply.disk_ms = (uint16_t)MIN_OF(contents->self->now_ms - want->received_ms, (uint64_t)UINT16_MAX);
-    LINKS_SEND(contents->net, to, MESSAGE_CHUNK, chunk_message_encode, &reply);
+    LINKS_SEND(contents->net, &want->node, MESSAGE_CHUNK, chunk_message_encode, &reply);
+}
+
+static void send_state(const struct disk_read *read, const struct event_row *row)
+{
+    const struct want *want = read->detail;
+    const bool is_complete = content_state_of(&row->is.list) == EFFECT_CONTENT_COMPLETE;
+    struct chunk_map map = {.state = is_complete ? CHUNK_MAP_COMPLETE : CHUNK_MAP_NONE,
+                            .content = {want->message.hash, want->polled_bytes}};
+    memcpy(map.job, want->message.job, sizeof map.job);
+    chunk_server_send_map(read->context, &want->node, &map);
 }
 
 // A request that fails or is refused gets no reply, because an empty one would say that the chunk is lost.
-static void on_read(struct contents *contents, void *node, const struct bytes *row)
+static void on_read(const struct disk_read *read)
 {
-    struct chunk_client *client = touch_client(contents, node);
-    const struct want want = client->wants[0];
-    SORTED_REMOVE(client->wants, client->count, 0);
-    if (!row)
-        return;
-    if (!want.polled_bytes) {
-        send_slice(contents, node, &want, *row);
-        return;
-    }
-    struct chunk_map map = {.state = content_state_of(row) == EFFECT_CONTENT_COMPLETE ? CHUNK_MAP_COMPLETE
-                                                                                      : CHUNK_MAP_NONE,
-                            .content = {want.message.hash, want.polled_bytes}};
-    memcpy(map.job, want.message.job, sizeof map.job);
-    chunk_server_send_map(contents, node, &map);
+    const struct want *want = read->detail;
+    touch_client(read->context, &want->node)->count--;
 }
 
 static void start_read(struct contents *contents, const struct node_id *from, struct want want,
@@ -125,9 +126,12 @@ static void start_read(struct contents *contents, const struct node_id *from, st
     if (client->count > CHUNK_WINDOW_COUNT + (want.polled_bytes ? 0 : CHUNK_WINDOW_COUNT + 1U))
         return;
     want.received_ms = contents->self->now_ms;
-    *APPEND(client->wants, client->count, client->capacity) = want;
+    want.node = *from;
+    client->count++;
     query.job = want.message.job;
-    content_state_query(contents, query, on_read, &client->node);
+    disk_read_start(contents->self, &query,
+                    (struct disk_read){want.polled_bytes ? send_state : send_slice, on_read, contents,
+                                       .detail = base_copy(&want, sizeof want)});
 }
 
 bool chunk_server_on_want(struct contents *contents, const struct node_id *from, struct bytes body)

@@ -63,7 +63,7 @@ struct contents {
 // `row` is valid during the call, and NULL if the query has failed.
 typedef void content_query_callback(struct contents *contents, void *context, const struct bytes *row);
 
-// Starts a query that returns one list. Callbacks come in the order of the queries.
+// Starts a query that returns one list.
 void content_state_query(struct contents *contents, struct effect_query query,
                          content_query_callback *on_done, void *context);
 // Reserves space for files. `on_done` gets the answer to an EFFECT_QUERY_CONTENT, and must call this again if
