@@ -23,8 +23,8 @@ struct disk_read {
     uint32_t job_index; // for the callbacks. By then it may be free, or belong to a job that was added later.
     enum {
         DISK_READ_REPEAT,  // so that nothing is concluded from missing rows. A row may then arrive twice.
-        DISK_READ_END,     // the module starts over by itself
-        DISK_READ_FORWARD, // likewise, and the requester is told instead of `status`
+        DISK_READ_END,     // for pages, of which no row may arrive twice; the module starts over
+        DISK_READ_FORWARD, // ends too, and is reported to the requester instead of `status`
     } on_failure;
     uint64_t id;               // set by disk_read_start()
     bool has_failed, has_more; // for `on_done`: the disk could not be read; the row limit was reached
