@@ -124,7 +124,7 @@ enum effect_query_kind {
     EFFECT_QUERY_SEGMENTS,  // up to `limit` output segments of `run`, starting at index `from`
     EFFECT_QUERY_EVENT_LOG, // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
     // Returns the history of the runs that were triggered by `cause`, such as a manual run request. Its first
-    // 8 bytes suffice if the others are zero.
+    // 8 bytes suffice if the others are zero. With the whole cause and a `job`, other jobs are left out.
     EFFECT_QUERY_CAUSE,
     // Returns one row with the next `limit` names after `job` of jobs that have run history. If `since_ms` is
     // set, deleted history counts too, and a cursor does not.

@@ -300,7 +300,7 @@ int content_table_list(struct result_set *set, const struct effect_query *query)
 {
     static const char summary[] = "SELECT (SELECT is_complete FROM content_use WHERE" THIS_USE "), * FROM "
                                   "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
-                                  "item WHERE cause = ?3 AND +job = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK
+                                  "item WHERE cause = ?3 AND job = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK
                                   " AND " SCHEMA_HAS_KNOWN_END "), "
                                   "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
     static const char missing[] =

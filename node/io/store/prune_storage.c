@@ -37,7 +37,7 @@ enum {
 // True if the numbered item `i` is a page of a run record, which lasts as long as the tasks of its nodes.
 #define IS_RUN_RECORD                                                                                        \
     "(" SCHEMA_IS_RESULT " AND status IN (3, 4) AND EXISTS (SELECT 1 FROM item t WHERE t.cause = i.cause "   \
-    "AND +t.job = i.job AND NOT " SCHEMA_IS_NUMBERED_TASK " AND t.target != x''))"
+    "AND t.job = i.job AND NOT " SCHEMA_IS_NUMBERED_TASK " AND t.target != x''))"
 static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in IS_RUN_RECORD");
 
 // True if item `i` shows that a stored event or run request has been handled. A numbered task does not,

@@ -558,12 +558,17 @@ static int answer_event_log(struct result_set *set, const struct effect_query *q
     return outcome;
 }
 
-static int answer_cause(struct result_set *set, const struct hash *cause)
+static int answer_cause(struct result_set *set, const struct effect_query *query)
 {
     enum { PREFIX_SIZE = 8 };
+    const struct hash *cause = &query->cause;
     struct hash last = *cause;
     if (memcmp(last.b + PREFIX_SIZE, (struct hash){{0}}.b, HASH_SIZE - PREFIX_SIZE) == 0)
         memset(last.b + PREFIX_SIZE, 0xff, HASH_SIZE - PREFIX_SIZE);
+    else if (query->job && query->job[0])
+        return gather(set,
+                      "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause = ?1 AND job = ?2",
+                      SQL_VALUES(SQL_HASH(*cause), SQL_TEXT(query->job)));
     return gather(set,
                   "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause BETWEEN ?1 AND ?2",
                   SQL_VALUES(SQL_HASH(*cause), SQL_HASH(last)));
@@ -578,7 +583,7 @@ static int answer_root(struct result_set *set, const struct effect_query *query)
         return gather(set, OF_ROOT " AND target = ?4 AND " SCHEMA_HAS_ENDED,
                       SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
                                  SQL_NUMBER(query->root_ms), SQL_NODE(query->target)));
-    const int outcome = answer_cause(set, &query->cause);
+    const int outcome = answer_cause(set, query);
     return outcome ? outcome
                    : gather(set, OF_ROOT " AND cause IS NOT ?4",
                             SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
@@ -589,14 +594,15 @@ static int answer_root(struct result_set *set, const struct effect_query *query)
 // and otherwise the node's history for the run.
 static int answer_task(struct result_set *set, const struct effect_query *query)
 {
-    static const char is_large[] =
-        "SELECT EXISTS (SELECT 1 FROM item INDEXED BY item_cause WHERE cause = ?1 LIMIT 1 OFFSET 256)";
+    static const char is_large[] = "SELECT EXISTS (SELECT 1 FROM item INDEXED BY item_cause WHERE cause = ?1 "
+                                   "AND job = ?2 LIMIT 1 OFFSET 256)";
     static const char by_run[] = "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause = ?1 "
                                  "AND job = ?2 AND target = ?3";
     static const char by_node[] =
         SERIES_SELECT("ledger, position", e, "?3", "cause = ?1 AND job = ?2 AND target = ?3");
     int64_t large = 0;
-    const int outcome = database_number(set->database, is_large, SQL_VALUES(SQL_HASH(query->cause)), &large);
+    const int outcome = database_number(set->database, is_large,
+                                        SQL_VALUES(SQL_HASH(query->cause), SQL_TEXT(query->job)), &large);
     return outcome
                ? outcome
                : gather(set, large ? by_node : by_run,
@@ -628,14 +634,14 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return answer_event_log(set, query, ret_more);
     case EFFECT_QUERY_CAUSE: {
         const int outcome =
-            node_id_is_zero(&query->target) ? answer_cause(set, &query->cause) : answer_task(set, query);
+            node_id_is_zero(&query->target) ? answer_cause(set, query) : answer_task(set, query);
         return outcome ? outcome : omit_known(set, query);
     }
     case EFFECT_QUERY_JOIN: {
         int outcome = emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'",
                                 (const char *)query->ids.data);
         outcome = outcome ? outcome : tombstone_table_read(set, query);
-        return outcome ? outcome : answer_cause(set, &query->cause);
+        return outcome ? outcome : answer_cause(set, query);
     }
     case EFFECT_QUERY_ROOT:
     case EFFECT_QUERY_ROOT_TASKS:

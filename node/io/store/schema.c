@@ -196,6 +196,11 @@ static const char *const STEPS[] = {
      "DROP INDEX audit_oldest;"
      "CREATE INDEX audit_oldest ON audit (share, arrived);"
      "CREATE INDEX audit_arrived ON audit (arrived, key);"
+     // Thousands of jobs can share one cause.
+     "DROP INDEX item_cause;"
+     "CREATE INDEX item_cause ON item (cause, job) WHERE cause IS NOT NULL;"
+     "DROP INDEX backlog_cause;"
+     "CREATE INDEX backlog_cause ON backlog (cause, job);"
      // Unix time in ms; only for entries of the authority log, which the audit log does not copy.
      "ALTER TABLE record ADD COLUMN arrived INTEGER;"),
 };

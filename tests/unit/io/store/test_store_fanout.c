@@ -235,6 +235,25 @@ static void a_query_can_select_the_tasks_of_one_node(void **state)
     }
 }
 
+static void jobs_that_share_a_cause_are_read_apart(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    struct ledger_occurrence other = support_due("q", 0);
+    other.cause = (struct hash){.b = {1, [HASH_SIZE - 1] = 1}};
+    struct ledger_result result = support_result(&other, LEDGER_OK);
+    result.started_ms = result.ended_ms = SUPPORT_WALL_MS;
+    support_store_result(fixture, &result);
+    snprintf(result.occurrence.job, NAME_JOB_SIZE, "main/p");
+    support_store_result(fixture, &result);
+    support_store_query(
+        fixture,
+        &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_CAUSE, .job = "main/p", .cause = other.cause},
+        &rows);
+    assert_int_equal(rows.count, 1);
+    support_rows_deinit(&rows);
+}
+
 static void an_owner_may_sign_a_record_for_each_node(void **state)
 {
     (void)state;
@@ -269,6 +288,8 @@ static void a_page_holds_a_whole_run_of_any_size(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(jobs_that_share_a_cause_are_read_apart, support_store_set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(finished_batches_displace_only_their_own_tasks, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
