@@ -589,7 +589,7 @@ static void tick(struct core *core)
 static bool has_leftover_work(const struct core *core)
 {
     return core->has_jobs_due || core->jobs.deferred_count || owner_has_work(&core->jobs) ||
-           core->round.is_open || core->self.table.pruning;
+           core->round.is_open || core->self.table.pruning || core->sources.completions.next_woken[0];
 }
 
 static void do_pending_work(struct core *core, const struct event *event)

@@ -37,7 +37,10 @@ static void clear_downstreams(struct completions *store)
         buffer_deinit(&store->downstreams[i].patterns);
     for (size_t i = 0; i < store->replaced_count; i++)
         buffer_deinit(&store->replaced[i].patterns);
+    hash_index_deinit(&store->cycles);
     name_index_deinit(&store->index);
+    name_index_deinit(&store->worker_index);
+    name_index_deinit(&store->hook_index);
     name_index_deinit(&store->replaced_index);
     store->downstream_count = store->replaced_count = 0;
     store->rate_max = DEFINITION_RATE_DEFAULT;
@@ -65,7 +68,8 @@ static struct completions_downstream make_downstream(struct job *job, const stru
     struct completions_downstream downstream = {.job = job,
                                                 .schedule_version = id.schedule_version,
                                                 .outcome = trigger->outcome,
-                                                .trigger = id.number};
+                                                .trigger = id.number,
+                                                .allows_workers = definition_allows_workers(definition)};
     downstream.has_rates = !trigger->all && (trigger->job_count > 1 || strpbrk(trigger->jobs[0], "*?[")) &&
                            definition_rate(definition, trigger) != DEFINITION_RATE_NONE;
     for (size_t i = 0; i < trigger->job_count; i++)
@@ -90,12 +94,18 @@ static void add_replaced(struct trigger_sources *sources, struct job *job)
     }
 }
 
-static void build_index(const struct completions_downstream *list, size_t count, struct name_index *index)
+enum index_kind { FOR_ALL, FOR_HOOKS, FOR_WORKERS };
+
+static void build_index(const struct completions_downstream *list, size_t count, enum index_kind kind,
+                        struct name_index *index)
 {
     for (size_t i = 0; i < count; i++) {
+        if (kind == FOR_WORKERS && !list[i].allows_workers)
+            continue;
         const char *patterns = (const char *)list[i].patterns.data;
         for (size_t at = 0; at < list[i].patterns.size; at += strlen(patterns + at) + 1)
-            name_index_add(index, patterns + at, i);
+            if (kind != FOR_HOOKS || !upstream_is_wildcard(patterns + at))
+                name_index_add(index, patterns + at, i);
     }
     name_index_sort(index);
 }
@@ -128,8 +138,15 @@ void completions_refresh(struct trigger_sources *sources)
         if (job->spec.had_dependencies)
             add_replaced(sources, job);
     }
-    build_index(store->downstreams, store->downstream_count, &store->index);
-    build_index(store->replaced, store->replaced_count, &store->replaced_index);
+    build_index(store->downstreams, store->downstream_count, FOR_ALL, &store->index);
+    build_index(store->downstreams, store->downstream_count, FOR_HOOKS, &store->hook_index);
+    build_index(store->downstreams, store->downstream_count, FOR_WORKERS, &store->worker_index);
+    build_index(store->replaced, store->replaced_count, FOR_ALL, &store->replaced_index);
+}
+
+static const struct name_index *index_for(const struct trigger_sources *sources, const char *job)
+{
+    return completions_is_hook(sources, job) ? &sources->completions.hook_index : &sources->completions.index;
 }
 
 static bool is_wanted(const struct completions_downstream *downstream, const char *job, bool is_of_hook,
@@ -156,7 +173,7 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    NAME_INDEX_FOR_EACH (i, &store->index, job)
+    NAME_INDEX_FOR_EACH (i, index_for(sources, job), job)
         if (is_wanted(&store->downstreams[i], job, completions_is_hook(sources, job), status))
             return true;
     return false;
@@ -177,12 +194,9 @@ bool completions_may_reach_worker(struct trigger_sources *sources, const char *j
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    NAME_INDEX_FOR_EACH (i, &store->index, job) {
-        const struct completions_downstream *downstream = &store->downstreams[i];
-        if (!downstream->job->spec.runs_anywhere && completions_follows(downstream, job, false) &&
-            definition_allows_workers(jobs_definition(sources->jobs, downstream->job)))
+    NAME_INDEX_FOR_EACH (i, &store->worker_index, job)
+        if (completions_follows(&store->downstreams[i], job, false))
             return true;
-    }
     return false;
 }
 
@@ -384,7 +398,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
                       fields->result.status != LEDGER_OK && completions_is_final(sources, fields);
     if (!should_log)
         return;
-    NAME_INDEX_FOR_EACH (i, &sources->completions.index, upstream) {
+    NAME_INDEX_FOR_EACH (i, &sources->completions.hook_index, upstream) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
         const char *end = pattern + downstream->patterns.size;
@@ -402,7 +416,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
 // Returns true if some job depends on `job`, with any outcome, and already did at wall time `at_ms`.
 static bool has_downstream(const struct trigger_sources *sources, const struct job *job, int64_t at_ms)
 {
-    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job->name) {
+    NAME_INDEX_FOR_EACH (i, index_for(sources, job->name), job->name) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         if (at_ms > stamp_wall_ms(jobs_since(downstream->job, downstream->trigger)) &&
             completions_follows(downstream, job->name, job->spec.is_hook))
@@ -446,7 +460,7 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
         if (is_suspended && !may_lag(sources, row_occurrence(row)))
             return false;
     }
-    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job)
+    NAME_INDEX_FOR_EACH (i, index_for(sources, job), job)
         if (follows_tasks(sources, &sources->completions.downstreams[i], job))
             return true;
     return false;
@@ -614,29 +628,39 @@ void completions_restore(struct trigger_sources *sources, struct bytes proof)
 }
 
 // A breadth-first search along the triggers.
-bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job)
+static enum completions_cycle search_cycle(const struct trigger_sources *sources, const struct job *job)
 {
-    const struct completions *store = &sources->completions;
-    struct completions_downstream *own = NULL;
-    completions_refresh(sources);
-    for (size_t i = 0; !own && i < store->downstream_count; i++)
-        own = store->downstreams[i].job == job ? &store->downstreams[i] : NULL;
-    if (!own || own->cycle != CYCLE_UNKNOWN)
-        return own && own->cycle == CYCLE_YES;
-    AUTO_FREE const struct job **reached = base_alloc(store->downstream_count + 1, sizeof *reached);
-    AUTO_FREE bool *is_followed = base_alloc(store->downstream_count, sizeof *is_followed);
-    reached[0] = job;
-    own->cycle = CYCLE_NO;
-    for (size_t next = 0, count = 1; next < count; next++) {
+    enum { STEP_COUNT_MAX = 512, PATTERNS_PER_STEP = 16 };
+    const struct job *reached[STEP_COUNT_MAX + 1] = {job};
+    for (size_t next = 0, count = 1, step_count = 0; next < count; next++) {
         const struct job *from = reached[next];
-        NAME_INDEX_FOR_EACH (i, &store->index, from->name) {
-            const struct completions_downstream *to = &store->downstreams[i];
-            if (is_followed[i] || !completions_follows(to, from->name, from->spec.is_hook))
+        const struct name_index *index = index_for(sources, from->name);
+        if (step_count > STEP_COUNT_MAX)
+            return CYCLE_UNKNOWN;
+        NAME_INDEX_FOR_EACH (i, index, from->name) {
+            const struct completions_downstream *to = &sources->completions.downstreams[i];
+            if (++step_count > STEP_COUNT_MAX)
+                return CYCLE_UNKNOWN;
+            if (!completions_follows(to, from->name, from->spec.is_hook))
                 continue;
-            is_followed[i] = true;
-            reached[count++] = to->job;
-            own->cycle = to->job == job ? CYCLE_YES : own->cycle;
+            if (to->job == job)
+                return CYCLE_YES;
+            size_t at = 0;
+            while (at < count && reached[at] != to->job)
+                at++;
+            reached[at] = to->job;
+            count += at == count;
         }
+        step_count += index->pattern_count / PATTERNS_PER_STEP;
     }
-    return own->cycle == CYCLE_YES;
+    return CYCLE_NO;
+}
+
+enum completions_cycle completions_find_cycle(struct trigger_sources *sources, const struct job *job)
+{
+    struct hash_index *cycles = &sources->completions.cycles;
+    completions_refresh(sources);
+    if (!hash_index_get(cycles, job->index))
+        hash_index_put(cycles, job->index, search_cycle(sources, job));
+    return (enum completions_cycle)hash_index_get(cycles, job->index);
 }

@@ -23,6 +23,7 @@
 
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "proto/base/bytes.h"
+#include "proto/base/hash_index.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_index.h"
@@ -66,10 +67,10 @@ struct completions_downstream { // one `after` trigger of a downstream job
     struct job *job;            // borrowed
     uint64_t schedule_version;
     enum definition_outcome outcome;
-    uint16_t trigger;                                  // index in the job's definition
-    enum { CYCLE_UNKNOWN, CYCLE_NO, CYCLE_YES } cycle; // caches completions_is_in_cycle()
-    bool has_rates;                                    // several upstream jobs each have their own rate limit
-    struct buffer patterns;                            // owned; concatenated NUL-terminated job name patterns
+    uint16_t trigger; // index in the job's definition
+    bool allows_workers;
+    bool has_rates;         // several upstream jobs each have their own rate limit
+    struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
 };
 
 struct completions {
@@ -83,15 +84,19 @@ struct completions {
     struct completions_downstream *replaced;
     size_t replaced_count, replaced_capacity;
     struct name_index index, replaced_index; // positions in those two lists, by upstream job
+    struct name_index hook_index;            // like `index`, without the patterns that match no hook
+    struct name_index worker_index; // like `index`, only for the downstream jobs that may run on workers
+    struct hash_index cycles;       // caches completions_find_cycle(), by the index of the job
     // Lets the joins copy what they need of an upstream job's items
     void (*before_eviction)(struct trigger_sources *sources, const char *upstream);
     uint32_t rate_max;            // the highest rate of the downstream jobs
     bool is_stale;                // the job table changed, so the downstream list must be rebuilt
     char (*woken)[NAME_JOB_SIZE]; // owned, sorted; see completions_wake()
     size_t woken_count, woken_capacity;
-    uint64_t serial;              // sequence number of the newest item
-    uint64_t recalled;            // retried_task_recall() has seen the items up to this one
-    struct ledger_root recalling; // the root whose records it is reading, or zero
+    char next_woken[NAME_JOB_SIZE]; // where the next step continues in `woken`, or ""
+    uint64_t serial;                // sequence number of the newest item
+    uint64_t recalled;              // retried_task_recall() has seen the items up to this one
+    struct ledger_root recalling;   // the root whose records it is reading, or zero
 };
 
 struct completions_view {            // the completions relevant to one downstream job, in order of arrival
@@ -185,7 +190,8 @@ bool completions_is_needed_by(const struct trigger_sources *sources, const struc
                               const struct attempts_key *run);
 // Appends the ids of the records of `job` that such runs need.
 void completions_list_needed(struct trigger_sources *sources, const char *job, struct buffer *out);
-// Returns true if the job depends on itself, through other jobs.
-bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job);
+enum completions_cycle { CYCLE_NO = 1, CYCLE_YES, CYCLE_UNKNOWN };
+// Searches for a cycle of dependencies through the job. Gives up after a few hundred downstream jobs.
+enum completions_cycle completions_find_cycle(struct trigger_sources *sources, const struct job *job);
 
 #endif

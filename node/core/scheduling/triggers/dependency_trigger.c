@@ -20,6 +20,7 @@
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
@@ -83,14 +84,17 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
     return count;
 }
 
-// An attached worker cannot search other nodes' jobs for a cycle. It goes by the effect instead: one upstream
-// job has ended again and again in the same chain.
-static bool seems_in_cycle(const struct schedule *schedule, const struct backlog_row *row)
+// The search for a cycle is bounded, and an attached worker lacks other nodes' jobs. The effect then decides:
+// one upstream job has ended again and again in the same chain.
+static bool seems_in_cycle(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
     const struct completions *store = &schedule->sources->completions;
     const struct upstream_result *cause = NULL;
     size_t count = 0;
-    for (size_t i = fleet_is_attached(schedule->fleet, &schedule->self->id) ? store->count : 0; i-- > 0;) {
+    const enum completions_cycle cycle = completions_find_cycle(schedule->sources, job);
+    if (cycle == CYCLE_YES || (cycle == CYCLE_NO && !fleet_is_attached(schedule->fleet, &schedule->self->id)))
+        return cycle == CYCLE_YES;
+    for (size_t i = store->count; i-- > 0;) {
         const struct upstream_result *result = &store->items[i]->result;
         if (hash_equal(&result->occurrence.hash, &row->key.cause))
             cause = result;
@@ -106,7 +110,7 @@ static size_t budget(struct schedule *schedule, const struct job *job, const str
 {
     size_t rate = cause_rate(schedule->jobs, job, row->key.trigger);
     if (rate == DEFINITION_RATE_NONE) {
-        if (!completions_is_in_cycle(schedule->sources, job) && !seems_in_cycle(schedule, row))
+        if (!seems_in_cycle(schedule, job, row))
             return SIZE_MAX;
         rate = DEFINITION_RATE_DEFAULT;
     }
@@ -349,16 +353,27 @@ void dependency_trigger_on_recall(struct trigger_sources *sources)
             completions_wake(sources, sources->completions.downstreams[i].job->name);
 }
 
+// The woken jobs take turns, because thousands can follow one result.
 void dependency_trigger_tick(struct schedule *schedule)
 {
+    enum { STEP_RESULT_COUNT = 1024 }; // results that all jobs together look at in one step
     struct completions *store = &schedule->sources->completions;
-    AUTO_FREE char(*woken)[NAME_JOB_SIZE] = store->woken; // a scan may wake further jobs
-    const size_t count = store->woken_count;
-    store->woken = NULL;
-    store->woken_count = store->woken_capacity = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct job *job = jobs_find(schedule->jobs, woken[i]);
-        if (job)
-            dependency_trigger_scan(schedule, job);
+    size_t at;
+    if (store->next_woken[0] && schedule->self->effort.is_brief)
+        return;
+    for (uint64_t result_count = 0; result_count < STEP_RESULT_COUNT; result_count++) {
+        // A scan may wake further jobs, which moves the others
+        (void)sorted_find(SORTED(store->woken, store->woken_count, sorted_by_text), store->next_woken, &at);
+        if (at == store->woken_count) {
+            store->next_woken[0] = '\0';
+            return;
+        }
+        memcpy(store->next_woken, store->woken[at], NAME_JOB_SIZE);
+        SORTED_REMOVE(store->woken, store->woken_count, at);
+        struct job *job = jobs_find(schedule->jobs, store->next_woken);
+        if (!job)
+            continue;
+        result_count += MIN_OF(store->serial - job->events.copied_serial, (uint64_t)store->count);
+        dependency_trigger_scan(schedule, job);
     }
 }
