@@ -26,6 +26,32 @@ static uint64_t next_stamp(struct streams *streams)
                       MIN_OF(MAX_OF(wall_ms, corrected_ms), LIMIT_WALL_MS_MAX - LIMIT_EVENT_MS_MAX));
 }
 
+// Masking takes time that depends on the secrets, so each key gets a tenth of the runner's, in bursts of 100
+// ms. Source: the generic cell rate algorithm (ITU-T I.371).
+enum { MASKING_PARTS = 10, MASKING_CREDIT_NS = 1000 * 1000 * 1000 };
+
+static bool must_wait(const struct streams_item *item)
+{
+    return line_window_is_full(&item->window) || item->repaid_ns > clock_boottime_ns() + MASKING_CREDIT_NS;
+}
+
+static struct bytes mask_line(const struct streams_item *item, struct bytes line, struct buffer *storage)
+{
+    const struct streams *streams = item->streams;
+    const struct hash key = line_secrets_key(&streams->key, item->window.job, item->window.incarnation);
+    const uint64_t now_ns = clock_boottime_ns(), before_ns = clock_cpu_ns();
+    line = line_secrets_hide(&key, item->masker, line, storage);
+    const uint64_t cost_ns = (clock_cpu_ns() - before_ns) * MASKING_PARTS;
+    for (size_t i = 0; i < streams->count; i++) {
+        struct streams_item *other = streams->items[i];
+        if (!node_id_equal(&other->owner.id, &item->owner.id))
+            continue;
+        other->repaid_ns = MAX_OF(other->repaid_ns, now_ns) + cost_ns;
+        other->command.is_reader_full |= must_wait(other);
+    }
+    return line;
+}
+
 static void on_line(struct stream_command *command, struct bytes line)
 {
     struct streams_item *item = CONTAINER_OF(command, struct streams_item, command);
@@ -35,15 +61,15 @@ static void on_line(struct stream_command *command, struct bytes line)
         return;
     }
     CLEANUP(buffer_deinit) struct buffer hidden = {0};
-    const struct hash key = line_secrets_key(&item->streams->key, item->window.job, item->window.incarnation);
-    line = line_secrets_hide(&key, item->masker, line, &hidden);
+    if (item->masker)
+        line = mask_line(item, line, &hidden);
     if (line.size > STREAM_COMMAND_LINE_SIZE_MAX) {
         command->too_long_count++;
         return;
     }
     clock_entropy(&random, sizeof random);
     line_window_add(&item->window, &item->streams->key, next_stamp(item->streams), random, line);
-    command->is_reader_full = line_window_is_full(&item->window);
+    command->is_reader_full = must_wait(item);
 }
 
 static void send_frame(void *child, const struct frame *frame)
@@ -55,7 +81,7 @@ void streams_advance(struct streams *streams)
 {
     for (size_t i = 0; i < streams->count; i++) {
         struct streams_item *item = streams->items[i];
-        if (item->command.is_reader_full && !line_window_is_full(&item->window)) {
+        if (item->command.is_reader_full && !must_wait(item)) {
             item->command.is_reader_full = false;
             stream_command_read(&item->command);
         }
