@@ -34,6 +34,7 @@ static struct cycle_job *next_job(const struct cycle *cycle, const struct cycle_
 static void job_free(struct cycle_job *job)
 {
     buffer_deinit(&job->patterns);
+    buffer_deinit(&job->old_patterns);
     free(job);
 }
 
@@ -69,6 +70,9 @@ void cycle_add(struct cycle *cycle, const struct definition *definition)
     char name[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, name);
     struct cycle_job *job = find_or_add(cycle, name);
+    // A job that ceases to be a hook gains downstream jobs, so any of its dependencies may close a new cycle.
+    if (job->is_stored && (!job->is_hook || upstream_is_hook(definition)))
+        buffer_add(&job->old_patterns, job->patterns.data, job->patterns.size);
     buffer_clear(&job->patterns);
     job->is_hook = upstream_is_hook(definition);
     job->is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
@@ -146,22 +150,40 @@ static bool visit_pattern(struct walk *walk, struct cycle_job *job, const char *
     return false;
 }
 
-// Finds a dependency cycle through `job`. The search is breadth-first, so the reported cycle is a shortest
-// one.
+static bool is_old(const struct cycle_job *job, const char *pattern)
+{
+    const char *old = (const char *)job->old_patterns.data;
+    for (size_t at = 0; at < job->old_patterns.size; at += strlen(old + at) + 1)
+        if (strcmp(old + at, pattern) == 0)
+            return true;
+    return false;
+}
+
+enum goal { FIND_NEW_CYCLE, QUEUE_ALL_UPSTREAMS };
+
+// Returns true if it finds a cycle. The search is breadth-first, so that is a shortest one.
+static bool search(struct cycle *cycle, struct cycle_job *start, enum goal goal)
+{
+    struct walk walk = {cycle, start, start};
+    cycle->searches++;
+    start->queued = NULL;
+    if (goal == QUEUE_ALL_UPSTREAMS)
+        start->search = cycle->searches;
+    for (struct cycle_job *at = start; at; at = at->queued)
+        for (const char *pattern = NULL; (pattern = next_pattern(at, pattern));)
+            if (!(goal == FIND_NEW_CYCLE && at == start && is_old(at, pattern)) &&
+                visit_pattern(&walk, at, pattern))
+                return true;
+    return false;
+}
+
 bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_SIZE])
 {
     struct cycle_job *start = find(cycle, job);
-    struct walk walk = {cycle, start, start};
-    cycle->searches++;
-    if (start)
-        start->queued = NULL;
-    for (struct cycle_job *at = start; at; at = at->queued)
-        for (const char *pattern = NULL; (pattern = next_pattern(at, pattern));)
-            if (visit_pattern(&walk, at, pattern)) {
-                format_cycle(start, ret_text);
-                return true;
-            }
-    return false;
+    if (!start || !search(cycle, start, FIND_NEW_CYCLE))
+        return false;
+    format_cycle(start, ret_text);
+    return true;
 }
 
 bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_SIZE])
@@ -185,11 +207,10 @@ static bool is_path_changed(const struct cycle_job *start, const struct cycle_jo
 int cycle_check_guarantees(struct cycle *cycle)
 {
     int status = COMMAND_DONE;
-    char path[CYCLE_TEXT_SIZE];
-    for (const struct cycle_job *job = NULL; (job = next_job(cycle, job));) {
-        if (!job->is_at_most_once || cycle_find(cycle, job->name, path))
+    for (struct cycle_job *job = NULL; (job = next_job(cycle, job));) {
+        if (!job->is_at_most_once)
             continue;
-        // A search that finds no cycle has queued every upstream job.
+        search(cycle, job, QUEUE_ALL_UPSTREAMS);
         for (const struct cycle_job *upstream = job->queued; upstream; upstream = upstream->queued)
             if (upstream->undated_kind && is_path_changed(job, upstream))
                 status = print_failure(

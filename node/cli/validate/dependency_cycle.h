@@ -17,6 +17,7 @@ struct cycle_job {
     char name[NAME_JOB_SIZE];
     // Owned; name patterns of the jobs that this job depends on, as consecutive C strings
     struct buffer patterns;
+    struct buffer old_patterns; // owned; those of the stored version that the command replaces
     bool is_hook;
     bool is_at_most_once;
     bool is_stored;           // the job comes from the agent's table, and the command does not change it
@@ -36,7 +37,8 @@ void cycle_deinit(struct cycle *cycle);
 void cycle_add(struct cycle *cycle, const struct definition *definition);
 void cycle_remove(struct cycle *cycle, const char *job);
 // Finds a dependency cycle through `job` and formats it as "a -> b -> a" (b depends on a, and a on b).
-// Returns false if there is none.
+// Returns false if there is none. A dependency that the stored version of `job` had does not count: another
+// key can close a cycle through it, which must not prevent edits.
 bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_SIZE]);
 
 // Finds the first job, in name order, that is part of a dependency cycle. Returns false if there is none.

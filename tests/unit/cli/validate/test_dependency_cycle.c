@@ -49,6 +49,18 @@ static void cycle_is_printed_in_run_order(void **state)
     assert_string_equal(text, "a -> b -> c -> a");
 }
 
+static void only_a_new_dependency_closes_a_cycle(void **state)
+{
+    (void)state;
+    add("alert", "*/*");
+    add("guest", "main/alert");
+    ((struct cycle_job *)tree_find(&cycle.jobs, "main/alert"))->is_stored = true;
+    add("alert", "*/*");
+    assert_false(cycle_find(&cycle, "main/alert", text));
+    add("alert", "main/*");
+    assert_true(cycle_find(&cycle, "main/alert", text));
+}
+
 static void pattern_depends_on_all_matching_jobs(void **state)
 {
     (void)state;
@@ -128,6 +140,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_chain_is_not_a_cycle),
         TEST(cycle_is_printed_in_run_order),
+        TEST(only_a_new_dependency_closes_a_cycle),
         TEST(pattern_depends_on_all_matching_jobs),
         TEST(wildcard_does_not_match_its_own_job),
         TEST(self_dependency_is_a_cycle),
