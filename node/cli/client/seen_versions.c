@@ -17,7 +17,8 @@
 #include "node/os/file.h"
 #include "proto/record/transient_job.h"
 
-#define FILE_NAME "versions"
+#define FILE_NAME   "versions"
+#define SERIAL_FLAG (1ULL << 63) // in a stored mark: it is no stamp, so it cannot be in the future
 
 // An entry is a key and a mark, each a 64-bit number. The file is sorted by key.
 enum { NUMBER_SIZE = 8, ENTRY_SIZE = 2 * NUMBER_SIZE };
@@ -42,6 +43,8 @@ static bool is_future(uint64_t mark)
 static uint64_t mark_of(const uint8_t *entry)
 {
     const uint64_t mark = bytes_load(entry + NUMBER_SIZE, NUMBER_SIZE);
+    if (mark & SERIAL_FLAG)
+        return mark & ~SERIAL_FLAG;
     return is_future(mark) ? 0 : mark;
 }
 
@@ -131,9 +134,9 @@ uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id)
     return seen_key(kind, "", print_hex(id, sizeof *id).text);
 }
 
-uint64_t seen_key_of_node(const struct node_id *node, const struct node_id *signer)
+uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer)
 {
-    return seen_key(SEEN_NODE, print_hex(signer, sizeof *signer).text, print_hex(node, sizeof *node).text);
+    return seen_key(kind, print_hex(signer, sizeof *signer).text, print_hex(node, sizeof *node).text);
 }
 
 uint64_t seen_get(const struct seen_versions *seen, uint64_t key)
@@ -147,12 +150,26 @@ uint64_t seen_get(const struct seen_versions *seen, uint64_t key)
     return entry ? mark_of(entry) : 0;
 }
 
-void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark)
+static void raise_mark(struct seen_versions *seen, uint64_t key, uint64_t mark, uint64_t flag)
 {
-    if (mark <= seen_get(seen, key) || is_future(mark))
+    if (mark <= seen_get(seen, key))
         return;
     buffer_add_u64(&seen->raised, key);
-    buffer_add_u64(&seen->raised, mark);
+    buffer_add_u64(&seen->raised, mark | flag);
+}
+
+void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark)
+{
+    if (!is_future(mark))
+        raise_mark(seen, key, mark, 0);
+}
+
+void seen_add_node(struct seen_versions *seen, const struct node_id *node, const struct node_id *signer,
+                   uint64_t serial, bool is_expelled)
+{
+    raise_mark(seen, seen_key_of_node(SEEN_NODE, node, signer), serial, SERIAL_FLAG);
+    if (is_expelled)
+        seen_raise(seen, seen_key_of_node(SEEN_EXPULSION, node, signer), 1);
 }
 
 // Returns 0 if the record has no mark.
@@ -185,7 +202,7 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
         return;
     if (envelope.kind == ENVELOPE_NODE && !node_record_decode(envelope.body, &arena, &node)) {
         const struct node_id id = node_id_of(&node.node_key);
-        seen_raise(seen, seen_key_of_node(&id, &envelope.signer), node.serial);
+        seen_add_node(seen, &id, &envelope.signer, node.serial, node.is_expelled);
     } else if (envelope.kind == ENVELOPE_AUTHORITY &&
                !authority_entry_decode(envelope.body, &arena, &entry) && entry.change == AUTHORITY_REVOKE &&
                !entry.revoke.more) {

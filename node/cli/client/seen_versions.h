@@ -20,6 +20,7 @@ enum seen_kind { // the numbers are part of the file's format
     // By node name, the mark counts the name's holders. By node id and name, it is the count when that node
     // last became the holder.
     SEEN_HOLDER = 7,
+    SEEN_EXPULSION = 8, // by node and signer; the mark is 1
 };
 
 struct seen_versions;
@@ -32,12 +33,15 @@ void seen_close(struct seen_versions *seen);
 // These return the key of a mark.
 uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
 uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id);
-uint64_t seen_key_of_node(const struct node_id *node, const struct node_id *signer);
+uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer);
 
 // Returns the mark as it was at seen_open(), or 0 if there is none.
 uint64_t seen_get(const struct seen_versions *seen, uint64_t key);
 // Raises a mark. Ignores a stamp from the future, which no later change could reach.
 void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark);
+// Raises the marks for a verified node record. `serial` is at most INT64_MAX.
+void seen_add_node(struct seen_versions *seen, const struct node_id *node, const struct node_id *signer,
+                   uint64_t serial, bool is_expelled);
 // Raises the mark of a signed record that the caller has verified or made, if its kind has one.
 void seen_add_record(struct seen_versions *seen, struct bytes record);
 

@@ -126,9 +126,9 @@ int nodes_load(struct session *session)
         if (!lacks_holder(session, node->name))
             remember_holder(session, node);
         for (const struct directory_record *record = node->records; record; record = record->next)
-            if (record->kind == ENVELOPE_NODE && record->body.node.serial <= node->serial)
-                seen_raise(session->trust.seen, seen_key_of_node(&node->id, &record->signer),
-                           record->body.node.serial);
+            if (record->kind == ENVELOPE_NODE)
+                seen_add_node(session->trust.seen, &node->id, &record->signer,
+                              MIN_OF(record->body.node.serial, node->serial), record->is_expelling);
     }
     return COMMAND_DONE;
 }
@@ -139,16 +139,23 @@ int nodes_open(const struct command_line *line, struct session *ret_session)
     return nodes_load(ret_session);
 }
 
+static bool matches_id(const struct node_id *id, const char *text)
+{
+    return strlen(text) >= 6 && text_starts_with(print_hex(id, sizeof *id).text, text);
+}
+
+// A node chooses its own name, so a full id is never taken for one.
 static bool matches_node(const struct node_id *id, const char *name, const char *text)
 {
-    return strcmp(name, text) == 0 ||
-           (strlen(text) >= 6 && text_starts_with(print_hex(id, sizeof *id).text, text));
+    const bool is_id = strlen(text) == 2 * sizeof *id && !text[strspn(text, "0123456789abcdef")];
+    return matches_id(id, text) || (!is_id && strcmp(name, text) == 0);
 }
 
 static int fail_ambiguous(const char *text, const struct node_id *one, const struct node_id *other)
 {
+    const size_t size = matches_id(one, text) || matches_id(other, text) ? sizeof *one : 4;
     return print_failure("two nodes are called %s; specify one by its id: %s or %s", text,
-                         print_hex(one, 4).text, print_hex(other, 4).text);
+                         print_hex(one, size).text, print_hex(other, size).text);
 }
 
 // Resolves a name or id prefix to a node id. Prefers current members, then nodes that left, then expelled
@@ -196,14 +203,42 @@ static bool was_unrestricted(const struct authority_log_operator *operator_)
     return false;
 }
 
-static bool lacks_record(const struct session *session, const struct directory_node *node)
+// Returns the node's highest mark among the signers whose grant no checkpoint has made void.
+static uint64_t find_mark(const struct session *session, enum seen_kind kind,
+                          const struct directory_node *node)
 {
     const struct authority_log *log = &session->trust.log;
-    for (size_t i = 0; i < log->operator_count; i++)
-        if (was_unrestricted(&log->operators[i]) &&
-            node->serial < seen_get(session->trust.seen, seen_key_of_node(&node->id, &log->operators[i].id)))
+    uint64_t highest = 0;
+    for (size_t i = 0; i < log->operator_count; i++) {
+        const uint64_t mark =
+            seen_get(session->trust.seen, seen_key_of_node(kind, &node->id, &log->operators[i].id));
+        if (was_unrestricted(&log->operators[i]))
+            highest = MAX_OF(highest, mark);
+    }
+    return highest;
+}
+
+// An expulsion also voids the admissions that it does not list, so those of the node's inviters count too.
+static bool lacks_record(const struct session *session, const struct directory_node *node)
+{
+    if (node->serial < find_mark(session, SEEN_NODE, node))
+        return true;
+    for (size_t left = session->directory.nodes.count; node && left; left--) { // admissions can form a loop
+        if (!node->is_expelled && find_mark(session, SEEN_EXPULSION, node))
             return true;
+        node = node->admission ? directory_find(&session->directory, &node->admission->signer) : NULL;
+    }
     return false;
+}
+
+int nodes_check_current(const struct session *session, const struct directory_node *node)
+{
+    if (lacks_record(session, node))
+        return print_failure("the agent lacks the expulsion or the labels of %s that you have seen, or the "
+                             "expulsion of its inviter; use "
+                             "another peer, or remove %s/versions if that change is void",
+                             node->name, session->trust.keys);
+    return COMMAND_DONE;
 }
 
 bool nodes_is_outdated(const struct session *session, const struct directory_node *node)
@@ -264,6 +299,10 @@ int nodes_find(struct session *session, const char *text, const struct directory
     *ret_node = directory_find(&session->directory, &id);
     if (*ret_node && !matches_node(&id, (*ret_node)->name, text))
         return nodes_refuse_listed(text);
+    for (const struct directory_node *other = NULL;
+         *ret_node && (other = directory_next(&session->directory, other));)
+        if (other != *ret_node && matches_id(&other->id, text))
+            return fail_ambiguous(text, &id, &other->id);
     if (*ret_node && strcmp((*ret_node)->name, text) == 0)
         return nodes_check_holder(session, *ret_node);
     if (!*ret_node && nodes_are_partial(session))
@@ -283,16 +322,26 @@ int nodes_check_unique(const struct directory *directory, const char *text, cons
     return COMMAND_DONE;
 }
 
+int nodes_allow_named_workers(struct session *session, struct definition *definition)
+{
+    RETURN_IF_ERROR(nodes_load(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        if (!node->is_worker || node->is_revoked || node->has_lost_name ||
+            !definition_allows_name(definition, node->name) ||
+            !label_selectors_allow(definition->selectors, definition->selector_count, node->name,
+                                   &node->labels))
+            continue;
+        RETURN_IF_ERROR(nodes_check_holder(session, node));
+        RETURN_IF_ERROR(nodes_check_current(session, node));
+        definition->workers = DEFINITION_WORKERS_YES;
+    }
+    return COMMAND_DONE;
+}
+
 int nodes_fit_pin(struct session *session, struct definition *definition)
 {
-    if (!definition->node[0] || definition->workers)
-        return COMMAND_DONE;
-    RETURN_IF_ERROR(nodes_load(session));
-    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
-        if (node->is_worker && !node->is_revoked && !node->has_lost_name &&
-            strcmp(node->name, definition->node) == 0)
-            definition->workers = DEFINITION_WORKERS_YES;
-    return COMMAND_DONE;
+    return definition->node[0] && !definition->workers ? nodes_allow_named_workers(session, definition)
+                                                       : COMMAND_DONE;
 }
 
 int nodes_check_scope(const struct session *session, const struct labels *labels)
@@ -346,10 +395,7 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
 int nodes_sign_edit(struct session *session, const struct directory_node *node, struct node_record record)
 {
     const struct public_key *own = find_own_key(&session->trust.log, node);
-    if (lacks_record(session, node))
-        return print_failure("the agent lacks the expulsion or the labels of %s that you have seen; use "
-                             "another peer, or remove %s/versions if that change is void",
-                             node->name, session->trust.keys);
+    RETURN_IF_ERROR(nodes_check_current(session, node));
     if (!own)
         return print_failure(
             "a stolen key may have chosen the runner key of %s, and the original is unknown; "

@@ -27,6 +27,9 @@ bool nodes_are_partial(const struct session *session);
 // shows, or a holder of its name that the agent lacks. A record does not count once a checkpoint has made its
 // signer's grant void.
 bool nodes_is_outdated(const struct session *session, const struct directory_node *node);
+// Fails if the agent lacks such a record. Call it before signing anything that relies on the node's labels,
+// role or membership.
+int nodes_check_current(const struct session *session, const struct directory_node *node) WARN_UNUSED;
 // Returns true if an operator has replaced the node's runner key, which no command does, or if only a revoked
 // key vouches for a node that has never run. Check it before sealing anything to the node.
 bool nodes_has_unvouched_key(const struct session *session, const struct directory_node *node);
@@ -38,7 +41,10 @@ int nodes_check_holder(const struct session *session, const struct directory_nod
 // Finds a node by id prefix, or by a name that it holds. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
-// Sets `workers` in a definition that is pinned to a worker. Loads the node records if necessary.
+// Sets `workers` if the signed records, which it loads, show a worker among the nodes that the definition
+// names. The definition must have a pin or a selector by name.
+int nodes_allow_named_workers(struct session *session, struct definition *definition) WARN_UNUSED;
+// The same for any definition; only a pin counts.
 int nodes_fit_pin(struct session *session, struct definition *definition) WARN_UNUSED;
 
 // Checks that the operator has permission to invite a node that has these labels.

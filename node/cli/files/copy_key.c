@@ -17,12 +17,10 @@ int copy_key_pair(const struct copy_key *key, struct session *session, const str
 {
     RETURN_IF_ERROR(nodes_load(session));
     const struct directory_node *entry = directory_find(&session->directory, node);
-    if (entry)
+    if (entry) {
         RETURN_IF_ERROR(nodes_check_holder(session, entry));
-    if (entry && nodes_is_outdated(session, entry))
-        return print_failure("the agent lacks the expulsion or the labels of %s that you have seen; use "
-                             "another peer, or remove %s/versions if that change is void",
-                             entry->name, session->trust.keys);
+        RETURN_IF_ERROR(nodes_check_current(session, entry));
+    }
     if (entry && nodes_has_unvouched_key(session, entry))
         return print_failure("cannot encrypt files for %s: " NODES_UNVOUCHED_TEXT, entry->name);
     if (!entry || !name || strcmp(entry->name, name) != 0 || entry->is_revoked ||

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -162,32 +163,7 @@ int node_selection_narrow(struct session *session, const struct command_line *li
         selectors[definition->selector_count++] =
             arena_text_format(arena, "%s%s", is_option(value, "not-node") ? "!" : "", value->text);
     }
-    for (size_t i = 0; command_line_has(line, "node") && i < nodes.count; i++) {
-        const struct control_member *member = &nodes.members[i];
-        if (member->is_worker && definition_allows_name(definition, member->name) &&
-            label_selectors_allow(selectors, definition->selector_count, member->name, &member->labels))
-            definition->workers = DEFINITION_WORKERS_YES;
-    }
-    return COMMAND_DONE;
-}
-
-int node_selection_widen(struct session *session, struct definition *definition)
-{
-    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
-    bool has_worker = false;
-    if (definition->where.count && !definition->workers)
-        RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
-    for (size_t i = 0; i < nodes.count; i++) {
-        const struct control_member *member = &nodes.members[i];
-        if (!definition_selects(definition, member->name, &member->labels, false))
-            continue;
-        if (!member->is_worker)
-            return COMMAND_DONE;
-        has_worker = true;
-    }
-    if (has_worker)
-        definition->workers = DEFINITION_WORKERS_YES;
-    return COMMAND_DONE;
+    return command_line_has(line, "node") ? nodes_allow_named_workers(session, definition) : COMMAND_DONE;
 }
 
 int node_selection_keep(struct session *session, struct arena *arena, struct definition *definition)

@@ -21,9 +21,6 @@ struct command_line node_selection_strip(const struct command_line *line, struct
 // COMMAND_NOT_FOUND if a selector matches no node. Before signing, clear them or call node_selection_keep().
 int node_selection_narrow(struct session *session, const struct command_line *line, struct arena *arena,
                           struct definition *definition) WARN_UNUSED;
-// Allows workers if the definition selects by label, and matches workers but no peer. Returns a
-// command_status.
-int node_selection_widen(struct session *session, struct definition *definition) WARN_UNUSED;
 // Makes the definition need the feature for its `selectors`. Returns a command_status.
 int node_selection_keep(struct session *session, struct arena *arena,
                         struct definition *definition) WARN_UNUSED;

@@ -176,6 +176,23 @@ class Gate(fleet_case.FleetCase):
         self.join_vault("successor")
         self.node.run("label", "vault", "a=b")
 
+    def test_later_record_does_not_undo_a_hidden_expulsion(self):
+        self.join_vault("real")
+        bob = self.node.operator("bob")
+        self.hide("expel vault")
+        self.node.run("--operator", bob, "--keys", self.fleet.path("bobs"), "label", "vault", "a=b")
+        for command in (("secret", "set", "pw", "--node", "vault"), ("cp", *fleet.USER, __file__, "vault:to"), ("invite", "--replace", "vault"),
+                        ("exec", "-n", "--node", "v*", *fleet.USER, "--", "true")):
+            self.assertIn("expulsion", self.node.run(*command, stdin="value", status=fleet.FAILED).stderr)
+        self.node.run("expel", "vault")
+
+    def test_only_a_typed_name_or_option_selects_a_worker(self):
+        name = "ab" * 16
+        self.fleet.node("worker").run("join", "-", "--name", name, stdin=self.node.run("invite", "--worker", "--label", "site=a").stdout)
+        self.assertIn("add --workers", self.node.run("exec", "-n", "--where", "site=a", *fleet.USER, "--", "true", status=4).stderr)
+        self.node.run("exec", "-n", "--node", "ab*", *fleet.USER, "--", "true")
+        self.node.run("expel", name, status=4)  # it has the form of an id
+
     def refused_name(self, *command):
         """Returns the command that accepts the node."""
         return re.search(r"have seen as vault.*`katydid (.*)`", self.node.run(*command, status=fleet.FAILED).stderr)[1].split()

@@ -238,6 +238,7 @@ static int check_listed(struct session *session, const struct definition *defini
         const struct directory_node *entry = directory_find(&session->directory, &nodes->items[i].id);
         if (!entry || !directory_node_is_selected(entry, definition))
             return nodes_refuse_listed(nodes->items[i].name);
+        RETURN_IF_ERROR(nodes_check_current(session, entry));
         if (!entry->has_lost_name) // a namesake must not stop a command for all nodes
             RETURN_IF_ERROR(nodes_check_holder(session, entry));
     }
@@ -251,7 +252,6 @@ static int select_nodes(const struct command_line *line, struct session *session
     CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
     if (nodes->is_listed)
         RETURN_IF_ERROR(node_selection_narrow(session, line, arena, definition));
-    RETURN_IF_ERROR(node_selection_widen(session, definition));
     RETURN_IF_ERROR(transient_run_fit(session, definition, arena));
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))

@@ -85,7 +85,7 @@ static int load_key(struct inviting *inviting)
         return print_failure("%s is a worker, and workers cannot invite nodes; run this on a peer",
                              self->name);
     inviting->token.inviter_key = self->datagram_key;
-    return COMMAND_DONE;
+    return nodes_check_current(&inviting->session, self);
 }
 
 // Names the secrets that the replacement will lack.
@@ -113,6 +113,7 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
         return COMMAND_DONE;
     RETURN_IF_ERROR(nodes_check_unrestricted(&inviting->session));
     RETURN_IF_ERROR(nodes_find(&inviting->session, name, &node));
+    RETURN_IF_ERROR(nodes_check_current(&inviting->session, node));
     if (node_id_equal(&node->id, &inviting->invite.inviter))
         return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
     inviting->invite.name_pattern = node->name;
@@ -150,7 +151,7 @@ static int add_others(struct inviting *inviting, bool are_reachable)
         const struct control_member *member = &reply.is.member;
         const struct directory_node *node = directory_find(&inviting->session.directory, &member->node);
         if (!node || member->self || member->state == CONTROL_LEFT || node->is_worker || node->is_revoked ||
-            !node->has_views || node->has_weak_name)
+            !node->has_views || node->has_weak_name || nodes_is_outdated(&inviting->session, node))
             continue;
         const bool is_reachable =
             member->state == CONTROL_ALIVE && member->path != CONTROL_PATH_OUTBOUND_ONLY;

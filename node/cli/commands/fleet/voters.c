@@ -102,10 +102,7 @@ static int add_voter(struct session *session, const char *text, struct voter_lis
 {
     const struct directory_node *node;
     RETURN_IF_ERROR(nodes_find(session, text, &node));
-    // The agent resolves the name, so check its answer against the signed records.
-    if (strcmp(node->name, text) != 0 &&
-        strncmp(print_hex(&node->id, sizeof node->id).text, text, strlen(text)) != 0)
-        return print_failure("the agent claims that node %s is called %s; do not trust it", node->name, text);
+    RETURN_IF_ERROR(nodes_check_current(session, node));
     if (node->is_revoked)
         return print_failure("%s was expelled and cannot vote; choose a peer from `katydid members`",
                              node->name);
