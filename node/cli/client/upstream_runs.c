@@ -106,8 +106,9 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
         struct control_reply reply;
         bool is_chosen = false; // the run whose tasks follow
         snprintf(ret->items[i].job, NAME_JOB_SIZE, "%s", trigger->jobs[i]);
-        const struct control_request request = run_search_root(
+        struct control_request request = run_search_root(
             is_named ? trigger->jobs[i] : "", ret->key.root.time_ms, ret->key.end_ms, query->until_ms);
+        request.omits_later_rounds = trigger->outcome != DEFINITION_OUTCOME_OK; // each round has its own run
         client_send(client, &request);
         while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
             const struct control_run *row = &reply.is.run;

@@ -222,11 +222,10 @@ class Exec(fleet_case.FleetCase):
             self.a.add(job, *options, "--shell", f"test $KATYDID_CAUSE = retry && {self.mark(job)} || test $KATYDID_NODE {passes} other")
             self.a.run("run", job, "--wait", status=1)
         self.a.add("next", "--after", "each", "--", "true")
-        self.a.run("retry", "each", status=1)
-        self.a.run("rm", "next")
         self.assertEqual([run["outcome"] for run in self.a.ask("retry", "each", "--wait")["runs"]], ["ok", "ok"])
         self.a.run("retry", "roll", "--wait")
         self.assertEqual([self.marks("each"), self.marks("roll")], ["abc", "other"])
+        self.assertEqual(len(fleet.wait_until(lambda: self.a.ended("next"), 30, "the next job has run")), 1)
 
     @needs.hooks
     def test_rollouts_on_more_nodes_than_a_request_names(self):

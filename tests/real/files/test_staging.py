@@ -294,8 +294,8 @@ class AmongNodes(FilesCase):
         self.assertEqual(self.await_end(peer, "down")["reason_code"], "exit")
         self.assertEqual(self.await_end(peer, "other/down")["reason_code"], "files_foreign")
         shutil.copy(self.fleet.path("data"), self.fleet.path("copy"))
-        peer.run("retry", "down")
-        self.assertEqual(self.output(peer, "down", self.await_end(peer, "down", 2)), [upstream["run"]] * 2)
+        peer.run("retry", "down", "--wait")
+        self.assertEqual(self.output(peer, "down", self.await_end(peer, "down")), [upstream["run"]] * 2)
         self.assertEqual(self.run_job(peer, "down")["reason_code"], "files_without_upstream")
         self.assertEqual(ask_content(second, "up", [READ], *attachment_of(peer, "up")), MISSING)
 

@@ -36,11 +36,11 @@ class Repeats(voter_case.VoterCase):
         self.fixed.touch()
         self.nas.run("retry", failed)
         self.wait_starts("pay", 2)
-        self.assert_refused("already repeated", "retry", failed)
+        self.assert_refused("has not ended", "retry", failed)
         self.assertIn("nothing is missing", self.nas.run(*self.backfill()).stderr)
         self.hold.unlink()
         self.wait_outcome("ok")
-        self.assert_refused("already repeated", "retry", failed)
+        self.assert_refused("succeeded", "retry", failed)
         self.assertIn("nothing is missing", self.nas.run(*self.backfill()).stderr)
 
     def test_successful_shard_is_not_repeated(self):

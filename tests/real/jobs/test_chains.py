@@ -176,6 +176,16 @@ class OneNode(fleet_case.FleetCase):
             self.assertIn("succeeded", self.node.run("retry", first, status=fleet.FAILED).stderr)
             self.assertEqual([len(self.node.ended(f"{name}-{outcome}")) for outcome in ("ok", "not-ok", "any")], [1, 2, 3])
 
+    def test_handler_is_repeated_with_the_round_that_failed(self):
+        self.node.add("up", "--", "test", "-e", self.mended)
+        self.node.add("page", "--after", "up", "--outcome", "not-ok", "--shell", "echo $KATYDID_UPSTREAM_RUNS; false")
+        failed = self.node.ask("run", "up", "--chain", status=fleet.FAILED)["run"]
+        self.mend()
+        self.node.run("retry", "up", "--wait")
+        for _ in range(2):
+            again = self.node.ask("retry", "page", "--wait", status=fleet.FAILED)["run"]
+            self.assertEqual(self.node.run("logs", again).stdout.split(), [failed])
+
     def test_retry_has_the_old_event_data_and_arguments(self):
         self.node.add("deploy", "--event", "push", "--shell",
                       f'echo "$1 $KATYDID_EVENT $KATYDID_EVENT_FROM $KATYDID_EVENT_DATA $KATYDID_DUE"; test -e {self.mended}')

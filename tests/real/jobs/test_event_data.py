@@ -28,8 +28,8 @@ class EventData(fleet_case.FleetCase):
                                                  f'$(wc -c) $KATYDID_NODE >> {self.witness}; test ! -e {self.broken}')
 
     def seen(self, count):
-        """Waits for that many runs. Returns for each the file's hash, the sizes of variable and stdin, and the node."""
-        fleet.wait_until(lambda: len(self.one.ended("job")) >= count, 60, "the runs end")
+        """Waits for that many runs and rounds. Returns for each the file's hash, the sizes of variable and stdin, and the node."""
+        fleet.wait_until(lambda: sum(row["round"] for row in self.one.ended("job")) >= count, 60, "the runs end")
         return self.witness.read_text().splitlines()
 
     def post(self, url, body):

@@ -174,8 +174,7 @@ class FilesNotLost(fleet_case.FleetCase):
         time.sleep(2.5)  # the last batch is settled within a second or two
         pathlib.Path(self.gate).touch()
         self.one.run("retry", second, "--wait")
-        self.one.run("retry", oldest, "--wait", status=fleet.FAILED)
-        self.assertEqual([row["reason_code"] for row in self.one.ended("ingest", "denied")], ["files_not_kept"])
+        self.assertEqual(self.one.ask("retry", oldest, "--wait", status=fleet.FAILED)["reason_code"], "files_not_kept")
         self.expect("1")
 
     def test_run_that_waits_for_a_slot(self):

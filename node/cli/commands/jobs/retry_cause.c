@@ -253,13 +253,18 @@ static int copy_upstream(struct repeat *repeat)
     static const char *const NAMES[] = {"KATYDID_UPSTREAM_JOB", "KATYDID_UPSTREAM_OUTCOME",
                                         "KATYDID_UPSTREAM_RUNS", "KATYDID_UPSTREAM_DUE"};
     const struct control_run *run = repeat->run;
+    // Unless it waits for a success, the run follows the upstream round that had begun before it.
+    const bool follows_round =
+        !run->is_per_node &&
+        trigger_by_number(&repeat->session.view.signed_.definition, run->trigger)->outcome !=
+            DEFINITION_OUTCOME_OK;
     // A join that was given up can only be completed by upstream runs that came later
     const bool is_given_up =
         reason_code(run->reason) == REASON_JOIN_GIVEN_UP || reason_code(run->reason) == REASON_JOIN_FORGOTTEN;
     const struct upstream_runs_query query = {
         &repeat->session.view.signed_.definition,
         trigger_position(&repeat->session.view.signed_.definition, run->trigger), &run->root,
-        is_given_up ? 0 : MAX_OF(run->due_ms, run->ended_ms), repeat->node};
+        is_given_up ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : run->ended_ms), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
     int64_t ended_ms = 0;

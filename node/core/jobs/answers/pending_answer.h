@@ -157,6 +157,7 @@ struct answer_counter { // progress of counting the runs of some jobs (api/run_c
 };
 
 struct answer_search {        // progress of a search of the whole history (api/api_search.c)
+    int64_t until_ms;         // Unix time from which it goes back
     struct run_filter filter; // its kind is RUN_FILTER_NONE if the request is no search
     struct hash_index seen;   // the runs that have been sent, or counted (api/run_counter.h)
     uint32_t page_limit;      // of the latest page

@@ -61,11 +61,16 @@ static void add_update(struct subscriptions *watch, const struct control_reply *
 }
 
 // Queues a run update. `at_ms` is used as the due time if the occurrence has none.
-static void add_run(struct subscriptions *watch, const struct job *job,
-                    const struct ledger_occurrence *occurrence, int64_t at_ms, struct control_run run)
+static void add_run(struct subscriptions *watch, const struct job *job, const struct ledger_occurrence *own,
+                    int64_t at_ms, struct control_run run)
 {
+    const struct attempts_key key = attempts_key_of(own, own->due_ms);
+    const struct attempts_row *row = job ? attempts_find(&job->attempts, &key) : NULL;
+    const struct ledger_round round = row && !run.root.round.number ? row->root.round : run.root.round;
+    const struct ledger_occurrence counted = ledger_round_run(&round, own), *occurrence = &counted;
+    run.round = MAX_OF(round.number, 1);
     run.job = occurrence->job;
-    run.due_ms = occurrence->due_ms ? occurrence->due_ms : at_ms;
+    run.due_ms = round.number ? round.time_ms : own->due_ms ? own->due_ms : at_ms;
     run.triggered_ms = run.due_ms;
     run.last_due_ms = MAX_OF(run.last_due_ms, run.due_ms);
     run.trigger = occurrence->trigger;

@@ -217,10 +217,18 @@ static bool is_replaced(const struct ledger_occurrence *of, const char *reason)
     return !of->due_ms && reason_code(reason) == REASON_REPLACED;
 }
 
+// Returns true for a retry of a scheduled run. It keeps that run's place, and so hides no later failure.
+static bool repeats_due_time(const struct ledger_round *round)
+{
+    return round->has_due_time && hash_is_zero(&round->cause);
+}
+
 // Returns the time by which the skip record's last run is ordered. A task that was missed during an outage is
 // recorded only after later ones have run.
 static int64_t skip_time_ms(const struct ledger_skip *skip)
 {
+    if (repeats_due_time(&skip->root.round))
+        return skip->root.round.time_ms;
     if (run_kind_of(&skip->occurrence) == RUN_CALENDAR)
         return skip->last_due_ms;
     return reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->triggered_ms
@@ -292,6 +300,8 @@ static enum ledger_status end_run(const struct jobs *jobs, struct job *job, stru
 // Returns the time by which the last run of the result is ordered.
 static int64_t result_time_ms(const struct ledger_result *result)
 {
+    if (repeats_due_time(&result->root.round))
+        return result->root.round.time_ms;
     if (run_kind_of(&result->occurrence) == RUN_CALENDAR)
         return ledger_result_due_ms(result, result->count - 1);
     return result->started_ms ? result->started_ms : result->ended_ms;

@@ -116,12 +116,19 @@ static const struct history_item *choose_due(struct api *api, const struct answe
     return NULL;
 }
 
+static bool is_unmerged(const void *context, const struct history_item *row)
+{
+    (void)context;
+    return hash_is_zero(&row->retry);
+}
+
 // Looks up the result of a followed run that is no longer in progress, to verify the output against it.
 static void query_result(struct api *api, struct answer *answer)
 {
     hex_encode(answer->run.b, RUN_ID_SIZE, answer->run_prefix);
     answer->stage = ANSWER_FINDING_RUN;
     answer->result_polls--;
+    history_keep(&answer->history, is_unmerged, NULL); // the result of a round arrives under its request
     output_sources_rewind(answer);
     (void)output_sources_query_run(api->ingest, answer, NULL); // the local disk is always asked
 }

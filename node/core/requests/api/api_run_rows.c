@@ -253,38 +253,45 @@ static void show_voted_start(const struct api *api, const struct history_item *d
     }
 }
 
+// Returns the fields of a row that depend on no attempt.
+static struct control_run describe_due(const struct api *api, const struct history_item *due,
+                                       const char *trigger_text)
+{
+    return (struct control_run){
+        .job = due->job,
+        .due_ms = history_time_ms(due),
+        .triggered_ms = history_triggered_ms(due),
+        .jitter_ms = jitter_ms(api, due),
+        .last_due_ms = due->count > 1 ? due->last_due_ms : history_time_ms(due),
+        .count = due->count,
+        .step_ms = step_ms(api, due),
+        .status = history_status(due),
+        .trigger = due->key.trigger,
+        .trigger_text = trigger_text,
+        .cause = due->key.cause,
+        .target = due->key.target,
+        .root = ledger_root_of(&due->root, due->key.due_ms),
+        .round = history_round(due),
+        .schedule_version = due->key.schedule_version,
+        .has_due_time = due->key.due_ms != 0,
+        .root_request = due->key.due_ms && placement_find_request(api->jobs, &due->key) ? due->key.cause
+                                                                                        : due->root.request,
+        .is_task = due->is_task,
+        .task_number = spread_task_of(&due->key.target).number,
+        .task_text = "",
+        .owner = "",
+        .node = "",
+        .reason = due->reason ? due->reason : "",
+        .exit_code = -1,
+        .duplicate_count = due->task_count ? 0 : (uint32_t)history_duplicate_count(due),
+        .copies = history_copy_count(due)};
+}
+
 struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts)
 {
     describe_trigger(api, due, texts->trigger);
     const struct history_run *run = history_deciding_run(due);
-    struct control_run row = {.job = due->job,
-                              .due_ms = history_time_ms(due),
-                              .triggered_ms = history_triggered_ms(due),
-                              .jitter_ms = jitter_ms(api, due),
-                              .last_due_ms = due->count > 1 ? due->last_due_ms : history_time_ms(due),
-                              .count = due->count,
-                              .step_ms = step_ms(api, due),
-                              .status = history_status(due),
-                              .trigger = due->key.trigger,
-                              .trigger_text = texts->trigger,
-                              .cause = due->key.cause,
-                              .target = due->key.target,
-                              .root = ledger_root_of(&due->root, due->key.due_ms),
-                              .round = history_round(due),
-                              .schedule_version = due->key.schedule_version,
-                              .has_due_time = due->key.due_ms != 0,
-                              .root_request = due->key.due_ms && placement_find_request(api->jobs, &due->key)
-                                                  ? due->key.cause
-                                                  : due->root.request,
-                              .is_task = due->is_task,
-                              .task_number = spread_task_of(&due->key.target).number,
-                              .task_text = "",
-                              .owner = "",
-                              .node = "",
-                              .reason = due->reason ? due->reason : "",
-                              .exit_code = -1,
-                              .duplicate_count = due->task_count ? 0 : (uint32_t)history_duplicate_count(due),
-                              .copies = history_copy_count(due)};
+    struct control_run row = describe_due(api, due, texts->trigger);
     if (!run) {
         fill_unrun_row(api, due, &row, &texts->reason);
         return row;

@@ -44,7 +44,8 @@ bool api_search(struct api *api, struct answer *answer, const struct control_req
         filter->kind = RUN_FILTER_IRREGULAR;
     else
         return false;
-    api_window_page(api, answer, request->at_ms ? request->at_ms : api->self->wall_ms, PAGE_LIMIT_MIN);
+    answer->search.until_ms = request->at_ms ? request->at_ms : api->self->wall_ms;
+    api_window_page(api, answer, answer->search.until_ms, PAGE_LIMIT_MIN);
     return true;
 }
 

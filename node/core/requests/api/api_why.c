@@ -510,7 +510,8 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 }
 
 // Returns the row whose events are shown. A run on every node has none of its own, so this is the task that
-// the client named, or else the first that failed, or else the first that is not ok.
+// the client named, or else the first that failed, or else the first that is not ok, or else one that was
+// retried.
 static const struct history_item *choose_task(const struct api *api, const struct answer *answer,
                                               const struct history_item *run)
 {
@@ -524,7 +525,8 @@ static const struct history_item *choose_task(const struct api *api, const struc
     for (const struct history_item *task = chosen; task <= run + run->task_count; task++) {
         if (run_task_has_failed(tally_task(api->ingest, task).status) && !task->is_derived)
             return task;
-        if (history_status(chosen) == LEDGER_OK && history_status(task) != LEDGER_OK && !task->is_derived)
+        if (history_status(chosen) == LEDGER_OK &&
+            (history_status(task) != LEDGER_OK || task->root.round.number) && !task->is_derived)
             chosen = task;
     }
     return chosen;

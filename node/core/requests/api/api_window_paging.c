@@ -83,10 +83,17 @@ void api_window_done(struct api *api, struct answer *answer)
     api_window_more(api, answer);
 }
 
+static bool has_begun_by(const void *until_ms, const struct history_item *row)
+{
+    return !row->root.round.number || history_time_ms(row) <= *(const int64_t *)until_ms;
+}
+
 static size_t sort_bucket(struct api *api, struct answer *answer)
 {
     struct history *bucket = &answer->page->buckets[answer->page->sorted_count++].rows;
     size_t count = bucket->count;
+    if (answer->omits_later_rounds)
+        history_keep(bucket, has_begun_by, &answer->search.until_ms);
     history_merge_rounds(bucket, UINT16_MAX);
     tally_clip(api->ingest, bucket, answer->at_ms, answer->page->until_ms);
     api_sort_history(api, answer, bucket);

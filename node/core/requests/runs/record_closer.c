@@ -56,7 +56,8 @@ static enum ledger_status written_status(const struct answer *answer, const stru
     for (size_t i = 0; i < answer->summary_count; i++) {
         const struct answer_summary *summary = &answer->summaries[i];
         if (attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms) &&
-            (summary->status == LEDGER_OK || hash_equal(&summary->round, &inquiry->subject.cause)))
+            ((summary->status == LEDGER_OK && hash_equal(&run.cause, &inquiry->subject.cause)) ||
+             hash_equal(&summary->round, &inquiry->subject.cause)))
             best = MAX_OF(best, summary->status);
     }
     return best;

@@ -250,6 +250,26 @@ static void retry_finishes_the_chain_on_a_node_without_history(void **state)
     }
 }
 
+static void find_dump_finding(const struct control_reply *reply, void *is_named)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        *(bool *)is_named |= strcmp(reply->is.status.findings[i].subject, "main/dump") == 0;
+}
+
+static void retry_of_an_older_run_hides_no_later_failure(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    bool is_named = false;
+    request_dump(sim, SECOND, 0);
+    define_dump(sim, NULL);
+    retry_dump(sim);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_dump_finding, &is_named);
+    assert_true(is_named);
+    scenario_end(sim);
+}
+
 static void repeated_retry_starts_no_downstream_job_again(void **state)
 {
     (void)state;
@@ -603,6 +623,7 @@ int main(void)
         cmocka_unit_test(retried_task_completes_the_downstream_run),
         cmocka_unit_test(restart_after_a_late_retry_repeats_nothing),
         cmocka_unit_test(retry_of_a_failure_that_is_only_on_disk_completes_its_run),
+        cmocka_unit_test(retry_of_an_older_run_hides_no_later_failure),
         cmocka_unit_test(repeated_retry_starts_no_downstream_job_again),
         cmocka_unit_test(retry_with_any_outcome_runs_the_chain_on_its_node),
         cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),
