@@ -202,7 +202,10 @@ uint64_t late_claims_maintain(struct ingest *ingest, struct job *job)
         return UINT64_MAX;
     if (edit(job)->needs_outcomes)
         read_outcomes(ingest, job);
+    // This node may have ceased to be a replica, and nothing wakes the job again.
+    const bool is_put_off = ingest->self->now_ms < job->late->rank_ms || catch_up_is_running(ingest->ledger);
     review_deferred(ingest, job);
-    return job->late->has_deferred || (job->late->is_foreign && has_stale(ingest, job)) ? job->late->rank_ms
-                                                                                        : UINT64_MAX;
+    return job->late->has_deferred || ((job->late->is_foreign || is_put_off) && has_stale(ingest, job))
+               ? job->late->rank_ms
+               : UINT64_MAX;
 }
