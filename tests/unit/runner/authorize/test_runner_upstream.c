@@ -359,13 +359,14 @@ static void repeated_summary_needs_a_signer_that_may_run_the_job(void **state)
     struct frame_start start = define_spread(runner, UP, 1, DEFINITION_SPREAD_ALL);
     struct ledger_result failed = result_of("main/up", support_runner_due(), LEDGER_FAILED),
                          retry = retry_of(&failed);
-    failed.is_summary = retry.is_summary = true;
-    retry.definition = move_upstream(runner, 2, "", 0);
-    failed.definition = move_upstream(runner, 3, "elsewhere", support_runner_due());
-    prove_retry(runner, &start, &retry, &failed);
+    retry.is_summary = true;
+    const struct hash here = move_upstream(runner, 2, "", 0);
+    retry.definition = move_upstream(runner, 3, "elsewhere", support_runner_due());
+    start.cause_record = occurrence_id_of_run(&failed.occurrence).hash;
+    assert_true(send_proof(runner, &runner->node, &retry, &start.cause_record, 0));
     support_attack_denied(runner, &start, 4, "no known definition lets it run");
-    failed.definition = retry.definition;
-    prove_retry(runner, &start, &retry, &failed);
+    retry.definition = here;
+    assert_true(send_proof(runner, &runner->node, &retry, &start.cause_record, 0));
     support_attack_started(runner, &start);
 }
 
