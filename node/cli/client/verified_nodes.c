@@ -86,7 +86,7 @@ static bool lacks_holder(const struct session *session, const char *name)
          (node = directory_next_named(&session->directory, name, node));)
         if (seen_get(session->trust.seen, holder_key(node)) == count)
             return false;
-    return true;
+    return count != 0;
 }
 
 int nodes_check_holder(const struct session *session, const struct directory_node *node)

@@ -97,8 +97,9 @@ class Boots(fleet_case.FleetCase):
         self.node.stop()
         self.boot(1)
         fleet.wait_until(lambda: self.node.ended("hello", "failed"), 30, "the job failed")
+        first = self.reported()
         self.node.run("retry", "hello", "--wait")
-        self.assertEqual(self.reported(), [f"000000000000400080{1:014}"] * 2)
+        self.assertEqual(first + self.reported(), [f"000000000000400080{1:014}"] * 2)
 
     def test_a_boot_job_runs_once_for_each_boot_of_the_machine(self):
         self.node = self.fleet.first_node()

@@ -57,7 +57,8 @@ static void failed_attempt_with_an_unclaimed_retry_does_not_end_a_step(void **st
     failed.is_retrying = true;
     will_return(__wrap_client_next, &failed);
     will_return(__wrap_client_next, &ok);
-    assert_int_equal(run_chain_follow(&session, &(struct control_run){.status = LEDGER_OK}, 0, NULL),
+    assert_int_equal(run_chain_follow(&session, &(struct control_run){.status = LEDGER_OK},
+                                      &(struct run_request){0}, NULL),
                      COMMAND_DONE);
 }
 
