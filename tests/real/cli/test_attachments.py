@@ -169,7 +169,8 @@ class MixedCopies(fleet_case.FleetCase):
         old = self.fleet.first_node("old", binary=released.binary("1.1.0"))
         self.fleet.join("w", old, "--worker", "--label", "a=b")
         fleet.wait_until(lambda: old.status()["members"]["alive"] == 2, 60, "w is alive")
-        for options, status, text in ("", 1, "--not-node: old"), ("--where a=b --rolling 1", 1, "upgrade a peer"), ("--where a=b; cmp f g", 0, ""):
+        for options, status, text in (("", 1, "--not-node: old"), ("--workers --where a=b --rolling 1", 1, "upgrade a peer"),
+                                      ("--workers --where a=b; cmp f g", 0, "")):
             line = f"echo x >f; katydid cp {' '.join(fleet.USER)} f :$PWD/g {options} # exits {status}"
             self.assertIn(text, guide.run_line(line, old, self.fleet.folder))
 
