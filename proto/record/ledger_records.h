@@ -83,7 +83,7 @@ struct ledger_root {
     int64_t time_ms;
     struct hash cause; // the first run's cause, or zero if that run has a due time
     // The run request that limits this part of the chain to some nodes, or zero. It is ignored when results
-    // are paired (node/core/jobs/causes/targeted_chain.h).
+    // are paired. A job on a single node drops it, because every node follows that result.
     struct hash request;
     // For a dependent run, a hash of the first cause and of the jobs in between; otherwise 0. Together with
     // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.

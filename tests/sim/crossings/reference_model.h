@@ -4,6 +4,11 @@
 // scheduler. It judges one task at a time, given what really happened before. Where the result depends on a
 // race, such as a pause in the second of a due time, it permits both results. burst_model.h has the rules of
 // the backlog.
+//
+// It holds the promise of ARCHITECTURE.md. Accepted work runs or is reported (MODEL_EXPECTED), no matter
+// which node writes the row or how many runs that covers, and a run with a task that did not succeed never
+// reads `ok`. For a fleet of two versions, tests/real/lib/chaos_rules.py demands that no work is lost or
+// repeated.
 #ifndef TESTS_SIM_CROSSINGS_REFERENCE_MODEL_H
 #define TESTS_SIM_CROSSINGS_REFERENCE_MODEL_H
 

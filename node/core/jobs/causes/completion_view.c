@@ -3,11 +3,14 @@
 #include "node/core/jobs/causes/job_completions.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 
@@ -145,4 +148,80 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     for (size_t i = 0; i < ret->count; i++)
         chosen[i] = view->results[ret->chosen[i]];
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
+}
+
+// Returns the id of the request that limits the item's run to some nodes, or zero.
+static struct hash request_of(const struct upstream_trigger *of, const struct jobs *jobs,
+                              const struct completions_item *item)
+{
+    const struct attempts_key key = attempts_key_of(&item->occurrence, item->occurrence.due_ms);
+    const struct hash cause =
+        upstream_single_cause(of->trigger->all ? DEFINITION_OUTCOME_OK : of->trigger->outcome, &item->result);
+    return completions_is_per_node(item) && hash_equal(&cause, &item->result.round.hash) &&
+                   placement_find_request(jobs, &key)
+               ? key.cause
+               : item->result.root.request;
+}
+
+struct ledger_root completions_derive_root(const struct upstream_trigger *of,
+                                           const struct completions_view *view, const size_t *chosen,
+                                           size_t count)
+{
+    struct ledger_root root = upstream_key_of(of, &view->results[chosen[0]]).root;
+    root.request = (struct hash){{0}};
+    if (of->trigger->all) // a join has one run per key, whichever results completed it
+        root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
+    for (size_t i = 0; view->is_per_node && i < count; i++) {
+        const struct hash request = request_of(of, view->jobs, view->items[chosen[i]]);
+        if (!of->trigger->all || hash_equal(&request, &root.cause)) // so a retry does not limit it
+            root.request = request;
+    }
+    return root;
+}
+
+struct walk { // a breadth-first search
+    const struct jobs *jobs;
+    const struct node_id *node;
+    const struct job **queue; // owned
+    size_t count, capacity;
+};
+
+static void visit(struct walk *walk, const struct job *job)
+{
+    for (size_t i = 0; i < walk->count; i++)
+        if (walk->queue[i] == job)
+            return;
+    if (job && job->row && job->spec.is_per_node && jobs_runs_on(walk->jobs, job, walk->node))
+        *APPEND(walk->queue, walk->count, walk->capacity) = job;
+}
+
+static void visit_upstream(struct walk *walk, const struct job *job, const struct definition_trigger *trigger)
+{
+    const struct jobs *jobs = walk->jobs;
+    for (size_t i = 0; i < trigger->job_count; i++) {
+        visit(walk, jobs_find(jobs, trigger->jobs[i]));
+        for (size_t k = 0; strpbrk(trigger->jobs[i], "*?") && k < jobs->count; k++)
+            if (upstream_is_named(trigger, job->name, jobs->items[k]->name, jobs->items[k]->spec.is_hook))
+                visit(walk, jobs->items[k]);
+    }
+}
+
+const struct job *completions_find_origin(const struct jobs *jobs, const struct job *job,
+                                          const struct definition_trigger *trigger,
+                                          const struct node_id *node, const struct job *wanted)
+{
+    struct walk walk = {jobs, .node = node};
+    const struct job *origin = NULL;
+    visit_upstream(&walk, job, trigger);
+    for (size_t next = 0; !origin && next < walk.count; next++) {
+        const struct definition *step = jobs_definition(jobs, walk.queue[next]);
+        if (wanted ? walk.queue[next] == wanted
+                   : due_count_kind(step, DEFINITION_FILE) || due_count_kind(step, DEFINITION_STREAM) ||
+                         due_count_kind(step, DEFINITION_BOOT))
+            origin = walk.queue[next];
+        for (size_t i = 0; i < step->trigger_count; i++)
+            visit_upstream(&walk, walk.queue[next], &step->triggers[i]);
+    }
+    free(walk.queue);
+    return origin;
 }

@@ -143,6 +143,12 @@ void completions_wake(struct trigger_sources *sources, const char *job);
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 
+// Follows the tasks of `node` upstream from `trigger` of `job`, through the jobs on every node that it runs.
+// Returns `wanted` if that is among them; if it is NULL, the nearest with a trigger that fires on one node,
+// like a file. Otherwise returns NULL.
+const struct job *completions_find_origin(const struct jobs *jobs, const struct job *job,
+                                          const struct definition_trigger *trigger,
+                                          const struct node_id *node, const struct job *wanted);
 // Returns true if the job with this name exists and is a hook (upstream_fan_in.h).
 bool completions_is_hook(const struct trigger_sources *sources, const char *name);
 // Returns true if the upstream result is final, and false if it is a failure that will be retried.
@@ -170,6 +176,10 @@ struct upstream_trigger completions_trigger(const struct trigger_sources *source
 // combined with other results if the trigger waits for several jobs. Returns false if no run is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret);
+// Returns the root of the run that follows the results at the indexes `chosen` of the view.
+struct ledger_root completions_derive_root(const struct upstream_trigger *of,
+                                           const struct completions_view *view, const size_t *chosen,
+                                           size_t count);
 
 // Appends the item's signed record to the proof of a row of the backlog.
 void completions_save(const struct completions_item *item, struct buffer *out);

@@ -11,7 +11,6 @@
 #include "node/core/jobs/causes/backlog.h"
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
-#include "node/core/jobs/causes/local_cause.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -168,9 +167,11 @@ static bool is_foreign(const struct pass *pass, const struct join_key *key)
          pass->job->spec.is_per_node && !key->key.root.time_ms && i < pass->of.trigger->job_count; i++) {
         const struct definition_trigger single = {
             .kind = DEFINITION_AFTER, .jobs = &pass->of.trigger->jobs[i], .job_count = 1};
-        const struct job *origin = local_cause_find_origin(pass->sources->jobs, pass->job, &single, self);
-        if (origin && (has_part(key, i) || local_cause_has_task(origin, &key->key.root.cause, self)))
-            return false;
+        const struct job *origin =
+            completions_find_origin(pass->sources->jobs, pass->job, &single, self, NULL);
+        for (uint16_t k = 0; origin && k < origin->trigger_count; k++)
+            if (has_part(key, i) || cause_is_known(pass->sources, origin, k, &key->key.root.cause))
+                return false;
         may_be_local |= origin != NULL;
     }
     return may_be_local;

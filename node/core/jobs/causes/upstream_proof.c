@@ -9,7 +9,6 @@
 #include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
-#include "node/core/jobs/causes/targeted_chain.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
@@ -32,7 +31,7 @@ static bool find_cause(const struct upstream_trigger *of, const struct completio
                 continue;
         }
         if (completions_find(of, view, i, ret) && hash_equal(&ret->cause, wanted)) {
-            ret->root = targeted_chain_root(of, view, ret->chosen, ret->count);
+            ret->root = completions_derive_root(of, view, ret->chosen, ret->count);
             return true;
         }
     }

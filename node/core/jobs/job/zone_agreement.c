@@ -5,9 +5,9 @@
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/local_due_times.h"
-#include "node/core/jobs/job/node_chain.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -188,18 +188,20 @@ static struct zones_item *find_item(const struct jobs *jobs, const struct job *j
     return job->spec.zone_tag ? FIND_BY(zones->items, zones->count, tag, &job->spec.zone_tag) : NULL;
 }
 
-// Lists the jobs that lead to a per-node join with windows in local time. The runner computes those windows
-// by our rules, and would pair the wrong runs if their due times followed others.
-static void list_windowed(const struct jobs *jobs, struct node_chain *chain)
+// Returns true if `upstream` leads to a per-node join with windows in local time. The runner computes those
+// windows by our rules, and would pair the wrong runs if their due times followed others.
+static bool feeds_window(const struct jobs *jobs, const struct job *upstream)
 {
     JOBS_FOR_EACH (i, jobs) {
         const struct job *job = jobs->items[i];
         const struct definition *definition =
             job->spec.is_per_node && job->spec.has_dependencies ? jobs_definition(jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
-            if (definition->triggers[k].expression)
-                node_chain_add(chain, jobs, job, &definition->triggers[k], &jobs->self->id);
+            if (definition->triggers[k].expression &&
+                completions_find_origin(jobs, job, &definition->triggers[k], &jobs->self->id, upstream))
+                return true;
     }
+    return false;
 }
 
 // Returns how much earlier than by our rules the job is due. The runner applies a count of due times and a
@@ -208,10 +210,8 @@ static int64_t advance_ms_of(const struct jobs *jobs, const struct job *job, con
 {
     if (!item->agreement.advance_ms || !job->row || !job->spec.is_per_node)
         return 0;
-    CLEANUP(node_chain_deinit) struct node_chain windowed = {0};
-    list_windowed(jobs, &windowed);
     const struct definition *definition = jobs_definition(jobs, job);
-    return definition->due_count || definition->total_limit_ms || node_chain_has(&windowed, job)
+    return definition->due_count || definition->total_limit_ms || feeds_window(jobs, job)
                ? 0
                : item->agreement.advance_ms;
 }

@@ -7,11 +7,11 @@
 #include "crdt/node_directory.h"
 #include "crdt/table_job_merge.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/join_window.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
-#include "node/core/jobs/causes/local_cause.h"
-#include "node/core/jobs/causes/targeted_chain.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
@@ -34,6 +34,7 @@
 enum {
     // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended
     GRACE_MS = 15 * 1000,
+    RECORDED_MS = 25 * 1000, // by this age, a run that lacks tasks has its record
     DEFAULT_WINDOW_MS = 3600 * 1000,
     // Time in which the job's owner would start a retry of a run that an expelled node left unfinished
     ABANDONED_MS = 60 * 1000,
@@ -175,7 +176,29 @@ struct grouping {
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
     bool expects_paced;
+    bool is_fixing; // the run's record is being written or closed
 };
+
+// Returns true if `node` owes a task in a run of the dependency `trigger`, whose chain may have begun on only
+// some nodes: by the request `targeted`, or like a file change. Once the record has the answer, readers no
+// longer ask the upstream jobs, which may have changed.
+static bool is_reached(const struct grouping *grouping, const struct history_item *run,
+                       const struct definition_trigger *trigger, const struct table_run_request *targeted,
+                       const struct node_id *node)
+{
+    const struct jobs *jobs = grouping->ingest->jobs;
+    char name[NAME_JOB_SIZE] = "";
+    if (targeted ? node_id_is_among(node, targeted->body.targets, targeted->body.target_count)
+                 : run->root.time_ms && !window_is_set(trigger))
+        return true;
+    if (targeted)
+        name_join_job(targeted->body.namespace_name, targeted->body.name, name);
+    const struct job *job = jobs_find(jobs, run->job), *requested = jobs_find_present(jobs, name);
+    if (targeted && !(requested && run_version_is_of_schedule(job, &run->key)))
+        return false;
+    return (grouping->is_fixing || jobs->self->wall_ms < history_time_ms(run) + RECORDED_MS) &&
+           !completions_find_origin(jobs, job, trigger, node, requested);
+}
 
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
 {
@@ -206,19 +229,17 @@ static struct node_id *find_expected(const void *context, const struct history_i
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger =
         run_version_init_trigger(&version, ingest->jobs, job, &run->key);
-    const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
+    const bool is_dependent = trigger && trigger->kind == DEFINITION_AFTER;
 
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
-            !(may_be_local && local_cause_find_origin(ingest->jobs, job, trigger, &node->id)) &&
+
             fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(ingest->fleet, node) && directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(ingest->jobs, &run->key, &node->id) &&
-            (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
-             targeted_chain_includes(ingest->jobs, &run->root, job,
-                                     run_version_is_of_schedule(job, &run->key) ? trigger : NULL, &node->id)))
+            (!is_dependent || is_reached(grouping, run, trigger, targeted, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }
@@ -226,7 +247,8 @@ static struct node_id *find_expected(const void *context, const struct history_i
 struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
                                     size_t *ret_count)
 {
-    return find_expected(&(struct grouping){ingest, .expects_paced = true}, run, ret_count);
+    return find_expected(&(struct grouping){ingest, .expects_paced = true, .is_fixing = true}, run,
+                         ret_count);
 }
 
 static bool is_per_node(const void *context, const struct history_item *row)
@@ -252,7 +274,8 @@ void tally_group(const struct ingest *ingest, const struct answer *answer, struc
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {
         ingest, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-        .is_own_only = !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id)};
+        .is_own_only = !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id),
+        .is_fixing = wanted != NULL};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted,
                                                 grouping.is_own_only ? INT64_MAX : grouping.complete_ms,

@@ -7,7 +7,6 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
-#include "node/core/jobs/causes/targeted_chain.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -285,7 +284,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     const struct ledger_skip skip = {.count = 1,
                                      .status = LEDGER_SKIPPED,
                                      .reason = reason.packed,
-                                     .root = targeted_chain_root(of, view, &index, 1)};
+                                     .root = completions_derive_root(of, view, &index, 1)};
     schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 

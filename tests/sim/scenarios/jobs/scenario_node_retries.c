@@ -517,6 +517,22 @@ static void rewired_chain_adds_no_nodes_to_a_limited_run(void **state)
     scenario_end(sim);
 }
 
+static void edit_of_the_first_job_adds_no_nodes_to_a_past_run(void **state)
+{
+    (void)state;
+    for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
+        struct sim *sim = define_chain(NULL);
+        request_dump(sim, SECOND, 0);
+        if (is_deleted)
+            delete_dump(sim);
+        else
+            define_dump_without(sim, "n1", NULL);
+        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/seal"},
+                         refuse_unfinished, NULL);
+        scenario_end(sim);
+    }
+}
+
 // Every node follows `ship`, so the run of `wipe` waits for the offline one.
 static void single_job_ends_the_limit_to_requested_nodes(void **state)
 {
@@ -635,6 +651,7 @@ int main(void)
         cmocka_unit_test(missed_task_outlasts_its_request_and_upstream_job),
         cmocka_unit_test(missed_task_is_in_status_without_its_upstream_job),
         cmocka_unit_test(rewired_chain_adds_no_nodes_to_a_limited_run),
+        cmocka_unit_test(edit_of_the_first_job_adds_no_nodes_to_a_past_run),
         cmocka_unit_test(single_job_ends_the_limit_to_requested_nodes),
         cmocka_unit_test(retry_finishes_a_chain_on_other_nodes),
         cmocka_unit_test(separate_retries_finish_a_chain_on_other_nodes),
