@@ -28,6 +28,7 @@ struct http_client {
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
     bool ends_by_close; // the response is streamed in HTTP/1.0, which has no chunks
     bool is_paused;     // its socket is not read
+    bool is_postponed;  // its request is complete, and will be served again
     bool has_limited_share;
     struct node_id share; // of the last http_charge(), or zero
     uint64_t idle_ms;     // time of the accept or of the last response

@@ -465,7 +465,10 @@ static void serve(struct http_client *client)
     char path[HTTP_HEAD_SIZE_MAX + 1];
     const struct http_request request = request_of(client, path);
     client->state = HTTP_ANSWERING;
+    client->is_postponed = false;
     client->http->serve(client->http, client, &request);
+    if (client->is_postponed)
+        return;
     buffer_deinit(&client->head);
     buffer_deinit(&client->body);
     if (!client->http->refuse_body)
@@ -547,6 +550,26 @@ void http_handle_input(struct http_client *client)
         apply_backpressure(client);
     while (client->http->heads_size > HTTP_HEADS_SIZE_MAX)
         evict_client(client->http, head_usage_of);
+}
+
+void http_postpone(struct http_client *client)
+{
+    client->is_postponed = true;
+}
+
+void http_serve_postponed(struct http *http)
+{
+    AUTO_FREE struct http_client **clients = base_alloc(http->client_count + 1, sizeof *clients);
+    size_t count = 0;
+    for (struct http_client *client = http->clients; client; client = client->next)
+        clients[count++] = client;
+    while (count--) {
+        if (!clients[count]->is_postponed || is_dropped(clients[count]))
+            continue;
+        clients[count]->is_being_parsed = true;
+        serve(clients[count]);
+        http_handle_input(clients[count]);
+    }
 }
 
 static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)

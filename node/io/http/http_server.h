@@ -115,6 +115,11 @@ void http_refuse(struct http_client *client, unsigned status, const char *format
 // only during a callback of struct http.
 const char *http_find_header(const struct http_client *client, const char *wanted);
 
+// Called by `serve` of a patient server instead of responding. Keeps the request for http_serve_postponed(),
+// which passes all such requests to `serve` again, those of the oldest connections first.
+void http_postpone(struct http_client *client);
+void http_serve_postponed(struct http *http);
+
 void http_watch(struct http_client *client, struct http_watcher *watcher);
 void http_trust(struct http_client *client); // marks the client as authenticated
 struct node_id;

@@ -23,9 +23,11 @@ enum {
     CALL_COUNT_MAX = 2 * CLIENT_COUNT_MAX, // a call outlives its connection if the port is closed
     RETRY_MS = 2000,                       // interval between attempts to open a port
     DRAIN_POLL_MS = 5,
-    // A restricted key must leave the thread alone for 3 times the processor time that it took.
+    // A share must leave the thread alone for the processor time that it took; that of a restricted key, for
+    // 3 times that.
     KEY_REST_FACTOR = 3,
-    KEY_BURST_US = 250 * 1000, // it may take this much at once
+    TURN_MS = 10,          // interval at which postponed requests are looked at
+    BURST_US = 250 * 1000, // a share may take this much at once
 
     // The peers' ports use the pair in the other direction.
     HELD_READ_FD = CHILD_PORTS_WRITE_FD,
@@ -55,8 +57,8 @@ struct endpoints {
     size_t count;
 };
 
-struct key_share {
-    struct node_id key;
+struct time_share {
+    struct node_id id; // see share_of()
     struct rate_limiter limiter;
     uint64_t reading_ms; // spent on its requests; the limiter's clock stands still meanwhile
 };
@@ -71,12 +73,12 @@ struct webhook_thread {
     // Listener thread:
     uv_loop_t loop;
     uv_async_t wake;
-    uv_timer_t timer;
+    uv_timer_t timer, turn;
     struct address host;
     struct endpoints endpoints;
     struct listener listeners[LISTENER_COUNT_MAX];
     struct http_watcher watcher;
-    struct key_share *shares; // owned; one for each key that has had a request
+    struct time_share *shares; // owned; one for each share that has had a request
     size_t share_count, share_capacity;
     // Both, under `mutex`:
     pthread_mutex_t mutex;
@@ -162,15 +164,14 @@ static const struct webhook_endpoint *authenticate(struct http *http, struct htt
     return NULL;
 }
 
-// Charges the request to its job, or to the job's key if that is restricted. Returns false if such a key has
-// used up its share. Other requests wait instead, because most senders try only once.
-static bool charge(struct http_client *client, const struct webhook_endpoint *endpoint)
+// Returns who pays for the connections and the processor time: the job, or its key if that is restricted.
+// Such a key is refused beyond its share. Other requests wait instead, because most senders try only once.
+static struct node_id share_of(const struct webhook_endpoint *endpoint)
 {
-    const bool is_restricted = endpoint->owner.class == SHARE_RESTRICTED;
     struct node_id share = endpoint->owner.id;
-    if (!is_restricted)
-        memcpy(&share, &endpoint->token, sizeof share); // stands for the job
-    return http_charge(client, &share, is_restricted);
+    if (endpoint->owner.class != SHARE_RESTRICTED)
+        memcpy(&share, &endpoint->token, sizeof share);
+    return share;
 }
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
@@ -178,7 +179,8 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     const struct webhook_endpoint *endpoint = authenticate(http, client, request);
     if (!endpoint)
         return false;
-    if (!charge(client, endpoint)) {
+    const struct node_id share = share_of(endpoint);
+    if (!http_charge(client, &share, endpoint->owner.class == SHARE_RESTRICTED)) {
         refuse(http, client, endpoint, WEBHOOK_KEY_BUSY);
         return false;
     }
@@ -213,21 +215,22 @@ static uint64_t begin_call(struct webhook_thread *thread, struct http_client *cl
     return at < CALL_COUNT_MAX ? FIRST_CLIENT + at : 0;
 }
 
-// The budget bounds one request. The share keeps many of them from delaying the webhooks of other keys.
+// The budget bounds one request. The share keeps many of them from delaying other webhooks.
 static enum webhook_outcome read_within_share(struct webhook_thread *thread,
                                               const struct webhook_endpoint *endpoint,
                                               const struct http_client *client,
                                               const struct http_request *request,
                                               struct webhook_report *report)
 {
-    struct key_share *share = FIND_BY(thread->shares, thread->share_count, key, &endpoint->owner.id);
+    const struct node_id id = share_of(endpoint);
+    const uint64_t factor = endpoint->owner.class == SHARE_RESTRICTED ? KEY_REST_FACTOR : 1;
+    struct time_share *share = FIND_BY(thread->shares, thread->share_count, id, &id);
     if (!share) {
         share = APPEND(thread->shares, thread->share_count, thread->share_capacity);
-        *share = (struct key_share){.key = endpoint->owner.id};
+        *share = (struct time_share){.id = id};
     }
     const uint64_t began_ms = clock_now_ms(), rested_ms = began_ms - share->reading_ms;
-    if (!rate_limiter_allows(&share->limiter, rested_ms,
-                             (struct rate){.burst_us = (uint64_t)KEY_REST_FACTOR * KEY_BURST_US}))
+    if (!rate_limiter_allows(&share->limiter, rested_ms, (struct rate){.burst_us = factor * BURST_US}))
         return WEBHOOK_KEY_BUSY;
     struct work_budget budget = {.step_count = WEBHOOK_STEP_COUNT_MAX};
     const bool is_get = strcmp(request->method, "GET") == 0;
@@ -236,9 +239,16 @@ static enum webhook_outcome read_within_share(struct webhook_thread *thread,
     const uint64_t began_ns = clock_cpu_ns();
     const enum webhook_outcome outcome = webhook_read(endpoint, &input, report);
     share->reading_ms += clock_now_ms() - began_ms;
-    if (endpoint->owner.class == SHARE_RESTRICTED)
-        rate_limiter_charge(&share->limiter, rested_ms, KEY_REST_FACTOR * (clock_cpu_ns() - began_ns) / 1000);
+    rate_limiter_charge(&share->limiter, rested_ms, factor * (clock_cpu_ns() - began_ns) / 1000);
     return outcome;
+}
+
+static void on_turn(uv_timer_t *timer)
+{
+    struct webhook_thread *thread = timer->data;
+    for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
+        if (thread->listeners[i].state == LISTENER_OPEN)
+            http_serve_postponed(&thread->listeners[i].http);
 }
 
 static void serve(struct http *http, struct http_client *client, const struct http_request *request)
@@ -251,6 +261,12 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     struct webhook_report report = {.kind = WEBHOOK_DELIVERY, .token = endpoint->token};
     memcpy(report.job, endpoint->job, sizeof report.job);
     const enum webhook_outcome outcome = read_within_share(thread, endpoint, client, request, &report);
+    if (outcome == WEBHOOK_KEY_BUSY && endpoint->owner.class != SHARE_RESTRICTED) {
+        http_postpone(client);
+        if (!uv_is_active((uv_handle_t *)&thread->turn))
+            uv_timer_start(&thread->turn, on_turn, TURN_MS, 0);
+        return;
+    }
     report.client = outcome == WEBHOOK_ACCEPTED ? begin_call(thread, client) : 0;
     if (!report.client) {
         buffer_deinit(&report.data);
@@ -436,6 +452,7 @@ static void on_wake(uv_async_t *wake)
     for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
         close_listener(&thread->listeners[i]);
     uv_close((uv_handle_t *)&thread->timer, NULL);
+    uv_close((uv_handle_t *)&thread->turn, NULL);
     uv_close((uv_handle_t *)wake, NULL);
 }
 
@@ -488,7 +505,8 @@ struct webhook_thread *webhook_thread_open(uv_loop_t *loop, struct feed *feed, c
     uv_async_init(loop, &thread->wake_main, on_reports);
     uv_async_init(&thread->loop, &thread->wake, on_wake);
     uv_timer_init(&thread->loop, &thread->timer);
-    thread->wake_main.data = thread->wake.data = thread->timer.data = thread;
+    uv_timer_init(&thread->loop, &thread->turn);
+    thread->wake_main.data = thread->wake.data = thread->timer.data = thread->turn.data = thread;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     thread->is_started = uv_thread_create(&thread->id, run, thread) == 0;

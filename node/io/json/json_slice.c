@@ -102,11 +102,30 @@ static bool skip_value(struct bytes *text, size_t depth)
     return skip_one(text, end);
 }
 
-// Returns the next value, or nothing.
+// Like skip_value(), for a text that slice_parse() has checked. Each level of a selection scans it again, at
+// a cost that the work budget counts by its size.
+static bool skip_checked(struct bytes *text)
+{
+    size_t depth = 1;
+    if (!skip_one(text, "{["))
+        return skip_value(text, 0);
+    while (depth && text->size) {
+        const uint8_t byte = *text->data;
+        depth += byte == '{' || byte == '[';
+        depth -= byte == '}' || byte == ']';
+        if (byte == '"')
+            skip_string(text);
+        else
+            *text = (struct bytes){.data = text->data + 1, .size = text->size - 1};
+    }
+    return !depth;
+}
+
+// Returns the next value of a checked text, or nothing.
 static struct bytes read_value(struct bytes *text)
 {
     const struct bytes start = *text;
-    return skip_value(text, 0) ? bytes_of(start.data, start.size - text->size) : (struct bytes){0};
+    return skip_checked(text) ? bytes_of(start.data, start.size - text->size) : (struct bytes){0};
 }
 
 // --- selecting ---
@@ -119,7 +138,8 @@ static bool is_container(struct bytes value)
 struct bytes slice_parse(struct bytes text)
 {
     skip_all(&text, BLANKS);
-    const struct bytes value = read_value(&text);
+    struct bytes value = text;
+    value.size = skip_value(&text, 0) ? value.size - text.size : 0;
     skip_all(&text, BLANKS);
     return !text.size && is_container(value) && name_is_text(value, value.size) ? value : (struct bytes){0};
 }

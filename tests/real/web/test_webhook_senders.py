@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import signal
+import select
 import socket
 import time
 import urllib.parse
@@ -211,6 +212,20 @@ class Senders(fleet_case.FleetCase):
             fleet.wait_until(lambda: (429, "key_busy") in list(pool.map(post, [url] * 8, [body] * 8)), 60, "the share is used up")
         self.assertEqual(post(own), ACCEPTED)
         fleet.wait_until(lambda: post(url, "[]") == FILTERED, 60, "the share returns")
+
+    def test_costly_requests_wait_for_those_of_other_jobs(self):
+        self.node.add("public", "--", "true")
+        url = urllib.parse.urlsplit(self.node.run("hook", "add", "public", "--filter", f"0=*{'x' * 60}y").stdout.strip())
+        own, body = self.hook("add", "--filter", "header:X=y"), json.dumps(["x" * 300_000])
+        links = [self.enterContext(socket.create_connection((url.hostname, url.port), 120)) for _ in range(20)]
+        for link in links:
+            link.sendall(f"POST {url.path} HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n{body[:-1]}".encode())
+        self.assertEqual(post(own), FILTERED)
+        for link in links:
+            link.sendall(body[-1].encode())
+        self.assertEqual(post(own), FILTERED)  # which needs no disk
+        self.assertLess(len(select.select(links, [], [], 0)[0]), len(links))
+        self.assertEqual({int(link.recv(4096).split()[1]) for link in links}, {FILTERED[0]})
 
     def test_a_restricted_key_has_a_share_of_the_connections(self):
         key = ["--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)]
