@@ -105,6 +105,9 @@ static void set_command(const struct destination *destination, const char *to, b
 static const char *find_user(const struct command_line *line)
 {
     AUTO_FREE char *directory = location_agent(line);
+    if (location_url(line))
+        print_notice("the channel runs as %s, whom the host names as the owner of its data directory",
+                     location_owner(directory));
     return location_owner(directory);
 }
 

@@ -107,7 +107,7 @@ class Attachments(fleet_case.FleetCase):
 
         answer = self.a.ask("exec", *fleet.USER, "--directory", self.here, "--collect", "$KATYDID_NODE/./n",
                             "--shell", "mkdir $KATYDID_NODE; echo $KATYDID_NODE >$KATYDID_NODE/n")
-        self.sh(f"katydid fetch {answer['name']} got; katydid fetch {answer['nodes'][1]['run'][:8]} got")
+        self.sh(f"katydid fetch {answer['name']} got; katydid fetch {answer['nodes'][1]['run'][:8]} got --expect n")
         self.assertEqual(self.tree("got"), {"a/n": "a", "b/n": "b", "n": "b"})
 
         b.stop()

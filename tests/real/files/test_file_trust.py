@@ -25,6 +25,12 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("d/kept: this file was not requested", self.sh("katydid fetch j", 1))
         self.sh("test ! -e fetched-j/d/kept; katydid fetch j --expect d; test -e fetched-j/d/kept -a ! -e d")
 
+    def test_fetch_of_a_run_id_needs_a_new_folder_or_typed_names(self):
+        self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait")
+        run = self.a.ask("runs", "j")["items"][0]["run"]
+        self.assertIn("name a new folder", self.sh(f"katydid fetch {run} .", 1))
+        self.sh(f"test ! -e d; katydid fetch {run} new; katydid fetch {run} . --expect d; cmp d/kept new/d/kept")
+
     def test_fetch_knows_the_jobs_name_and_says_when_it_is_removed(self):
         self.sh("mkdir src/main; touch src/main/j.txt; katydid add j $U --directory $PWD --collect 'src/$KATYDID_JOB.txt' -- true; "
                 "katydid run j --wait; katydid fetch j; test -e fetched-j/src/main/j.txt; katydid rm j")

@@ -1,9 +1,11 @@
 // the `fetch` command: downloads the files that runs have collected.
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/cli/client/batch_view.h"
 #include "node/cli/client/run_ref.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/destination.h"
 #include "node/cli/output/arena_text.h"
@@ -22,6 +24,7 @@ struct fetching {
     struct arena *arena;
     struct copy_key key;
     struct destination destination;
+    bool is_users_folder;                                        // the destination was typed, and exists
     size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
 };
 
@@ -107,6 +110,15 @@ static const struct control_run *find_run(const struct task_rows *rows, const ch
     return NULL;
 }
 
+// A name that no signed record confirms gets a prefix, or the agent could choose among the user's folders.
+static struct print_text subfolder_of(const struct session *session, const struct control_run *task)
+{
+    if (task->task_number)
+        return print_format("%u", task->task_number);
+    return print_format("%s%s", directory_next_named(&session->directory, task->node, NULL) ? "" : "node-",
+                        task->node);
+}
+
 static int fetch_run(struct fetching *fetching, const char *typed)
 {
     CLEANUP(task_rows_deinit) struct task_rows rows = {0};
@@ -119,13 +131,18 @@ static int fetch_run(struct fetching *fetching, const char *typed)
     if (!run)
         return print_status(COMMAND_NOT_FOUND, "no recent run of %s has ended; `katydid runs %s` lists them",
                             typed, typed);
+    if (!ref.job[0] && fetching->is_users_folder && !command_line_has(fetching->line, "expect"))
+        return print_failure("%s exists, and only the agent says that this run is of %s; name a new folder, "
+                             "or the files with --expect GLOB",
+                             fetching->destination.path, name_short_job(run->job));
+    if (run->task_count)
+        RETURN_IF_ERROR(nodes_load(fetching->session));
     RETURN_IF_ERROR(expect_files(fetching, ref.job[0] ? ref.job : run->job));
     if (!run->task_count)
         fetch_row(fetching, run, NULL);
     for (const struct control_run *task = run + 1;
          run->task_count && task < rows.rows + rows.count && task->is_task; task++)
-        fetch_row(fetching, task,
-                  task->task_number ? print_format("%u", task->task_number).text : task->node);
+        fetch_row(fetching, task, subfolder_of(fetching->session, task).text);
     return COMMAND_DONE;
 }
 
@@ -170,6 +187,7 @@ int commands_fetch(const struct command_line *line)
         .line = line,
         .session = &session,
         .arena = &arena,
+        .is_users_folder = folder == command_line_argument(line, 1) && access(folder, F_OK) == 0,
         .destination = {.path = path,
                         .target.policy = command_line_has(line, "force") ? ARCHIVE_REPLACE : ARCHIVE_KEEP}};
     RETURN_IF_ERROR(session_open(line, &session));
