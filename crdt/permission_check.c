@@ -5,6 +5,7 @@
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include "proto/record/secret_record.h"
+#include "proto/record/transient_job.h"
 
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request)
 {
@@ -177,4 +178,13 @@ const char *permission_text(enum permission permission)
         [PERMISSION_BEHIND] = "signed under an authority log entry that this node does not have yet",
     };
     return TEXT_AT(TEXTS, permission, "refused");
+}
+
+bool permission_may_repeat(const struct authority_log *log, const struct node_id *signer,
+                           const struct definition *definition)
+{
+    const struct scope *scope = permission_find_scope(log, signer);
+    struct permission_request request = permission_for_definition(definition);
+    request.other_action = SCOPE_TRIGGER;
+    return !transient_is_job(definition->name) || (scope && permission_is_in_scope(scope, &request));
 }

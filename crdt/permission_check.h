@@ -66,6 +66,9 @@ enum permission permission_check(const struct authority_log *log, const struct n
 const struct scope *permission_find_scope(const struct authority_log *log, const struct node_id *signer);
 // Returns true if the scope allows the request, apart from its priority.
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request);
+// Returns false if the job is transient, and the operator could not have defined and started it.
+bool permission_may_repeat(const struct authority_log *log, const struct node_id *signer,
+                           const struct definition *definition);
 
 // Returns true if the key of the signer (an operator or a node) is revoked and the revocation does not list
 // `record` as still valid.

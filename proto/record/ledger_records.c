@@ -112,10 +112,14 @@ static const struct codec_field ROUND_FIELDS[] = {
 const struct codec_record ledger_round_record = {CODEC_ROWS(ROUND_FIELDS, struct ledger_round),
                                                  .read = ledger_check_round};
 
-// Checks that only a manual run is a further round.
-static void ledger_check_root(struct codec *codec, const struct ledger_root *root,
-                              const struct ledger_occurrence *own)
+// Checks that only a manual run is a further round. A round of a run that lies in the record's future would
+// be hidden from the history, so it counts as a run of its own.
+static void ledger_check_root(struct codec *codec, struct ledger_root *root,
+                              const struct ledger_occurrence *own, int64_t written_ms)
 {
+    enum { SKEW_MS = 1800 * 1000 }; // what the store allows before it files a row under the present time
+    if (root->round.time_ms - SKEW_MS > written_ms)
+        root->round = (struct ledger_round){0};
     codec_check(codec, !root->round.number ||
                            (own->trigger == UINT16_MAX && !own->due_ms && !hash_is_zero(&own->cause)));
 }
@@ -246,8 +250,8 @@ static void ledger_check_range(struct codec *codec, const struct ledger_occurren
 
 static void ledger_check_claim(struct codec *codec, void *out)
 {
-    const struct ledger_claim *claim = out;
-    ledger_check_root(codec, &claim->root, &claim->occurrence);
+    struct ledger_claim *claim = out;
+    ledger_check_root(codec, &claim->root, &claim->occurrence, claim->at_ms);
     ledger_check_range(codec, &claim->occurrence, claim->count, claim->step_ms);
 }
 
@@ -317,7 +321,7 @@ static void ledger_read_result(struct codec *codec, void *out)
 {
     const Katydid__Ledger__Result *in = codec->message;
     struct ledger_result *result = out;
-    ledger_check_root(codec, &result->root, &result->occurrence);
+    ledger_check_root(codec, &result->root, &result->occurrence, result->ended_ms);
     ledger_check_range(codec, &result->occurrence, result->count, result->step_ms);
     codec_check(codec,
                 !values_find_malformed(result->values) && (result->count == 1 || !result->values.size));
@@ -398,8 +402,8 @@ LEDGER_LIST(result, RESULT);
 // millisecond at most.
 static void ledger_check_skip(struct codec *codec, void *out)
 {
-    const struct ledger_skip *skip = out;
-    ledger_check_root(codec, &skip->root, &skip->occurrence);
+    struct ledger_skip *skip = out;
+    ledger_check_root(codec, &skip->root, &skip->occurrence, skip->at_ms);
     codec_check(codec, skip->last_due_ms >= skip->occurrence.due_ms);
     uint64_t length_ms = (uint64_t)(skip->last_due_ms - skip->occurrence.due_ms);
     codec_check(codec, (skip->count == 1) == (length_ms == 0) && skip->count - 1 <= length_ms);

@@ -12,7 +12,7 @@ import needs
 import store_files
 
 DEFINITION, PAUSE, REQUEST = 0x20, 0x21, 0x23  # the field numbers below are those of proto/record/*.proto
-PUT_RECORDS, RECORDS_FIELD = 4, 4
+PUT_RECORDS, RECORDS_FIELD, WORKERS_FIELD = 4, 4, 430
 
 
 def tasks(kind):
@@ -90,6 +90,24 @@ class Forgery(fleet_case.FleetCase):
         self.request(postponed, {}, 3600)
         self.assertEqual(self.rows("exec"), ["exec", "run"] * 2)
         self.assertIn("not before", self.rows("exec", "detail")[-1])
+
+    def test_a_round_of_a_future_run_is_listed(self):
+        future_ms = int(time.time() + 86400) * 1000
+        self.define(b"job", {})
+        self.request(b"job", {210: future_ms, 513: encode({1: 2, 2: 1, 5: future_ms, 6: 1})})
+        fleet.wait_until(lambda: self.node.ask("runs", "job")["items"], 30, "the run is listed")
+
+    def test_a_request_that_may_not_run_brings_a_worker_no_command(self):
+        peer, name = self.node, one_off("exec-on")
+        guest = peer.operator("guest", "--action", "trigger")
+        worker = self.fleet.join("worker", peer, "--worker")
+        self.define(name, {WORKERS_FIELD: 1})
+        self.node, self.key_file = worker, guest  # it lacks the job, and so cannot refuse
+        self.request(name, {11: 3})
+        fleet.wait_until(lambda: "guest" in peer.run("history", "exec").stdout, 30, "the peer has the request")
+        peer.add("later", "--node", "worker", "--", "true")
+        peer.run("run", "later", "--wait")
+        worker.run("show", name.decode(), status=fleet.NOT_FOUND)
 
     def test_resume_reports_the_pauses_that_it_has_left(self):
         self.define(b"job", {})

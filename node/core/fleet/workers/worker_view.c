@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crdt/event_match.h"
+#include "crdt/permission_check.h"
 #include "crdt/secret_reach.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/workers/upstream_outlines.h"
@@ -184,6 +185,15 @@ static bool names(const struct table_run_request *request, const struct director
     return node_id_is_among(&worker->id, request->body.targets, request->body.target_count);
 }
 
+// Returns true for a run request that the runners will accept. No other brings a transient job into a view.
+static bool starts_job(const struct self *self, struct table_job *row,
+                       const struct table_run_request *request)
+{
+    const struct node_id signer = table_record_signer(request->record);
+    return request->body.action == RUN_REQUEST_RUN &&
+           permission_may_repeat(&self->authority, &signer, table_definition(&self->table, row));
+}
+
 static void survey_requests(struct worker_views *views, struct view_job *job)
 {
     if (job->generation == views->self->table.generation)
@@ -193,7 +203,7 @@ static void survey_requests(struct worker_views *views, struct view_job *job)
     for (const struct table_run_request *request = NULL;
          (request = next_request(views, job->row, request));) {
         job->has_targets |= request->body.target_count > 0;
-        job->has_open_request |= !request->body.target_count && request->body.action == RUN_REQUEST_RUN;
+        job->has_open_request |= !request->body.target_count && starts_job(views->self, job->row, request);
     }
 }
 
@@ -213,7 +223,7 @@ static bool is_in_view(struct worker_views *views, struct view_job *job, const s
     if (job->has_open_request || !transient_is_job(table_job_get_key(job->row).name))
         return true;
     for (const struct table_run_request *request = NULL; (request = next_request(views, job->row, request));)
-        if (request->body.action == RUN_REQUEST_RUN && names(request, worker))
+        if (names(request, worker) && starts_job(views->self, job->row, request))
             return true;
     return false;
 }

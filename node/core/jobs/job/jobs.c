@@ -372,16 +372,6 @@ uint32_t jobs_task_priority(const struct job *job, const struct task_list *list,
     return state.has_priority ? state.priority : list->items[place - 1].priority;
 }
 
-bool jobs_may_repeat(const struct jobs *jobs, const struct job *job, const struct node_id *signer)
-{
-    if (!transient_is_job(job->name))
-        return true;
-    const struct scope *scope = permission_find_scope(&jobs->self->authority, signer);
-    struct permission_request request = permission_for_definition(jobs_definition(jobs, job));
-    request.other_action = SCOPE_TRIGGER;
-    return scope && permission_is_in_scope(scope, &request);
-}
-
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
 {
     const struct jobs_task_state task = jobs_task_state(job, spread_task_of(&pending->key.target).number);

@@ -501,8 +501,6 @@ struct jobs_task_state { // what operators have changed about a task of a batch 
 struct jobs_task_state jobs_task_state(const struct job *job, size_t place);
 // Returns the current priority of the task at `place` of a chunk's `list`.
 uint32_t jobs_task_priority(const struct job *job, const struct task_list *list, size_t place);
-// Returns false if the job is transient, and the operator could not have defined and started it.
-bool jobs_may_repeat(const struct jobs *jobs, const struct job *job, const struct node_id *signer);
 
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);

@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
+#include "crdt/permission_check.h"
 #include "gossip/gossip.h"
 #include "gossip/random.h"
 #include "node/core/event.h"
@@ -141,7 +142,8 @@ static const char *refuse_ineffective(const struct api *api, struct bytes record
     if (!job || !job->row)
         return NULL;
     const bool repeats = intent.is_run || (intent.is_resume && job->spec.fanout_kind == SPREAD_ROLLING);
-    if (repeats && !jobs_may_repeat(api->jobs, job, &envelope.signer))
+    if (repeats &&
+        !permission_may_repeat(&api->self->authority, &envelope.signer, jobs_definition(api->jobs, job)))
         return "repeating one-off work needs the permissions `define` and `trigger` for its user and nodes";
     for (const struct directory_node *node = NULL;
          intent.feature && (node = directory_next(&api->self->directory, node));) {

@@ -4,6 +4,7 @@
 #include "crdt/event_set.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
@@ -512,7 +513,8 @@ static bool is_stopped(const struct fanout *fanout)
         if (record->kind != TABLE_RECORD_RESUME || !record->is_live)
             continue;
         const struct node_id signer = table_record_signer(record);
-        if (jobs_may_repeat(fanout->schedule->jobs, fanout->job, &signer))
+        if (permission_may_repeat(&fanout->schedule->self->authority, &signer,
+                                  jobs_definition(fanout->schedule->jobs, fanout->job)))
             resumed_ms = MAX_OF(resumed_ms, stamp_wall_ms(record->stamp));
     }
     return rollout_is_stopped(row_of(fanout), resumed_ms);
