@@ -30,6 +30,7 @@ static void repeat_deinit(struct repeat *repeat)
 {
     session_close(&repeat->session);
     arena_deinit(&repeat->arena);
+    graph_deinit(&repeat->graph);
     buffer_deinit(&repeat->payload_data);
     buffer_deinit(&repeat->done_nodes);
     buffer_deinit(&repeat->upstream_files);
@@ -133,9 +134,9 @@ static int load_payload(struct repeat *repeat)
 }
 
 // Returns true if the node reads the job's results: as a peer, or because it runs the job or one after it.
-static bool reads_results(const struct repeat *repeat, const struct graph *graph,
-                          const struct control_member *node)
+static bool reads_results(const struct repeat *repeat, const struct control_member *node)
 {
+    const struct graph *graph = &repeat->graph;
     if (!node->is_worker ||
         definition_selects(&repeat->session.view.signed_.definition, node->name, &node->labels, true))
         return true;
@@ -151,15 +152,14 @@ static bool reads_results(const struct repeat *repeat, const struct graph *graph
 static int find_old_node(struct repeat *repeat, char ret_name[NAME_SIZE])
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
-    CLEANUP(graph_deinit) struct graph graph = {0};
     RETURN_IF_ERROR(demand_nodes_load(&repeat->session.client, &nodes));
     for (size_t i = 0; i < nodes.count && !ret_name[0]; i++) {
         const struct control_member *node = &nodes.members[i];
         if (node->has_unknown_features || features_has(&node->features, FEATURES_ROUNDS))
             continue;
-        if (node->is_worker && !graph.count)
-            RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
-        if (reads_results(repeat, &graph, node))
+        if (node->is_worker && !repeat->graph.count)
+            RETURN_IF_ERROR(graph_load(&repeat->graph, &repeat->session));
+        if (reads_results(repeat, node))
             snprintf(ret_name, NAME_SIZE, "%s", node->name);
     }
     return COMMAND_DONE;

@@ -2,12 +2,14 @@
 #ifndef NODE_CLI_COMMANDS_JOBS_RETRY_H
 #define NODE_CLI_COMMANDS_JOBS_RETRY_H
 
+#include "node/cli/client/job_graph.h"
 #include "node/cli/client/session.h"
 #include "node/cli/output/task_rows.h"
 
 struct repeat {
     struct session session;
     struct arena arena;
+    struct graph graph; // empty until it is needed
     struct task_rows runs, tasks;
     const struct control_run *run; // the run to repeat
     const char *typed;             // how the user named it

@@ -127,14 +127,15 @@ int retry_tasks_keep_files(struct repeat *repeat)
         request->kept_files = repeat->run->task_count ? repeat->run->task_index : repeat->old.kept_files;
     if (!request->keeps_files || request->kept_files.size_bytes)
         return COMMAND_DONE;
-    CLEANUP(graph_deinit) struct graph graph = {0};
-    RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
-    for (size_t i = 0; i < graph.count; i++) {
-        const struct definition *taker = graph.jobs[i].definition;
+    struct graph *graph = &repeat->graph;
+    if (!graph->count)
+        RETURN_IF_ERROR(graph_load(graph, &repeat->session));
+    for (size_t i = 0; i < graph->count; i++) {
+        const struct definition *taker = graph->jobs[i].definition;
         if (taker && upstream_gives_files(taker, repeat->run->job))
             return print_failure("%s needs the files of that run, which are listed once no node of %s is "
                                  "awaited; try again then, or use `katydid run %s`",
-                                 name_short_job(graph.jobs[i].name), repeat->job, repeat->job);
+                                 name_short_job(graph->jobs[i].name), repeat->job, repeat->job);
     }
     return COMMAND_DONE;
 }

@@ -181,8 +181,8 @@ static void reply_status(struct api *api, struct answer *answer)
 
 void api_status_done(struct api *api, struct answer *answer)
 {
-    if (answer->stage == ANSWER_FOLDING || answer->local || answer->without_jobs || answer->is_own_only ||
-        !api_batches_find_failed(api, answer))
+    const bool asks_for_batches = !answer->local && !answer->without_jobs && !answer->is_own_only;
+    if (!asks_for_batches || answer->stage == ANSWER_FOLDING || !api_batches_find_failed(api, answer))
         reply_status(api, answer);
 }
 

@@ -203,6 +203,7 @@ static bool await_writer(struct ingest *ingest, const struct answer *answer, str
 }
 
 struct gaps {                      // what the tasks without a success say about a run
+    struct run_outcome outcome;    // of all tasks
     bool lacks_task;               // a node has no record of the run
     bool has_failure;              // a record ends a task without a success
     bool has_unreached;            // a node has been out of contact since before the run
@@ -213,7 +214,7 @@ struct gaps {                      // what the tasks without a success say about
 static struct gaps find_gaps(const struct ingest *ingest, const struct history_item *run)
 {
     const int64_t began_ms = (int64_t)ingest->self->now_ms - (ingest->self->wall_ms - history_time_ms(run));
-    struct gaps gaps = {0};
+    struct gaps gaps = {.outcome = tally_outcome(ingest, run)};
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         const struct node_id *node = &task->key.target;
         const enum ledger_status status = tally_task(ingest, task).status;
@@ -256,20 +257,17 @@ static bool may_lack_summary(const struct ingest *ingest, const struct job *job,
 // replica that has kept them writes the summary. If none comes, the run is reported. Returns true if the run
 // needs no further check.
 static bool leave_to_others(struct ingest *ingest, const struct answer *answer, struct inquiry *inquiry,
-                            const struct history_item *run, int64_t deleted_ms)
+                            const struct gaps *gaps, int64_t deleted_ms)
 {
     struct summaries_item *item = inquiry->detail;
     const struct job *job = find_job(ingest, inquiry);
-    const struct self *self = ingest->self;
-    const struct run_outcome outcome = tally_outcome(ingest, run);
-    const struct gaps gaps = find_gaps(ingest, run);
     item->asks_fleet = true;
     if (answer->local)
         return false;
-    if (!may_lack_summary(ingest, job, inquiry, deleted_ms, gaps.ended_ms) || gaps.has_failure ||
+    if (!may_lack_summary(ingest, job, inquiry, deleted_ms, gaps->ended_ms) || gaps->has_failure ||
         written_status(answer, inquiry) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
         return true;
-    if (outcome.open_count || self->wall_ms < gaps.ended_ms + SUMMARIES_LATE_MS)
+    if (gaps->outcome.open_count || ingest->self->wall_ms < gaps->ended_ms + SUMMARIES_LATE_MS)
         return false;
     give_up(ingest, inquiry, REASON_SUMMARY_PRUNED);
     return true;
@@ -308,8 +306,8 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
     item->began_ms = item->round.number ? item->round.time_ms : history_time_ms(run);
     item->is_watched |= deleted_ms < item->began_ms;
     if (!item->is_watched && gaps.lacks_task && !run->root.round.number)
-        return leave_to_others(ingest, answer, inquiry, run, deleted_ms);
-    const struct run_outcome outcome = tally_outcome(ingest, run);
+        return leave_to_others(ingest, answer, inquiry, &gaps, deleted_ms);
+    const struct run_outcome outcome = gaps.outcome;
     const int64_t left_ms = tally_deadline_ms(ingest, run) - wall_ms;
     const bool is_ok = outcome.status == LEDGER_OK,
                is_ok_awaited = completions_is_awaited(ingest->sources, job->name, LEDGER_OK);
