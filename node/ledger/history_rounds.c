@@ -50,6 +50,7 @@ static void note_later(struct history_item *winner, const struct history_item *l
 static void absorb(struct history_item *winner, struct history_item *loser)
 {
     note_later(winner, loser);
+    winner->order_ms = MAX_OF(winner->order_ms, loser->order_ms);
     for (size_t i = 0; i < loser->run_count + loser->other_count; i++)
         *APPEND(winner->others, winner->other_count, winner->other_capacity) =
             i < loser->run_count ? loser->runs[i] : loser->others[i - loser->run_count];

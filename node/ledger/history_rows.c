@@ -168,6 +168,7 @@ static void apply_skip(struct history *history, const struct event_row *row, uin
     if (ledger_root_is_zero(&due->root))
         due->root = skip->root;
     due->triggered_ms = earlier_ms(due->triggered_ms, skip->triggered_ms);
+    due->order_ms = MAX_OF(due->order_ms, row_skip_order_ms(skip));
     if (!attempts_is_provisional(skip->reason))
         drop_provisional(due);
     else if (due->run_count || (due->skip != LEDGER_OPEN && !attempts_is_provisional(due->reason)))
@@ -222,6 +223,7 @@ void history_row(struct history *history, const struct event_row *row, const str
             due->triggered_ms = earlier_ms(due->triggered_ms, row->is.claim.triggered_ms);
             apply_claim(run, row, holder);
         } else {
+            due->order_ms = MAX_OF(due->order_ms, row_result_order_ms(&row->is.result));
             apply_result(run, row, i, holder);
         }
     }

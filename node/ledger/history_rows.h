@@ -63,6 +63,7 @@ struct history_item {
     uint64_t count;      // number of due times that the row covers
     int64_t at_ms;
     int64_t triggered_ms;  // the earliest `triggered_ms` of its records, or 0 if none has one
+    int64_t order_ms;      // the latest row_result_order_ms() or row_skip_order_ms() of its records, or 0
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     bool is_derived;       // no record stands behind this row (history_node_runs.h)
     int64_t deadline_ms;   // of a derived row, from its run record, or 0

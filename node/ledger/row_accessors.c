@@ -2,6 +2,7 @@
 
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_kind.h"
+#include "proto/reason/reason.h"
 #include "proto/record/signed_envelope.h"
 #include "proto/record/spread_settings.h"
 
@@ -123,6 +124,29 @@ int64_t row_written_ms(const struct event_row *row)
     default:
         return 0;
     }
+}
+
+static int64_t round_order_ms(const struct ledger_round *round, int64_t own_ms)
+{
+    if (round->has_due_time && hash_is_zero(&round->cause))
+        return round->time_ms;
+    return round->order_ms ? MIN_OF(round->order_ms, own_ms) : own_ms;
+}
+
+int64_t row_result_order_ms(const struct ledger_result *result)
+{
+    if (run_kind_of(&result->occurrence) == RUN_CALENDAR)
+        return ledger_result_due_ms(result, result->count - 1);
+    return round_order_ms(&result->root.round, result->started_ms ? result->started_ms : result->ended_ms);
+}
+
+int64_t row_skip_order_ms(const struct ledger_skip *skip)
+{
+    if (run_kind_of(&skip->occurrence) == RUN_CALENDAR)
+        return skip->last_due_ms;
+    // A task that was missed during an outage is recorded only after later ones have run.
+    const bool is_late = reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->triggered_ms;
+    return round_order_ms(&skip->root.round, is_late ? skip->triggered_ms : skip->at_ms);
 }
 
 enum ledger_status row_status(const struct event_row *row)

@@ -52,6 +52,10 @@ bool row_is_summary(const struct event_row *row);                  // see struct
 int64_t row_last_due_ms(const struct event_row *row);              // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
 int64_t row_written_ms(const struct event_row *row);
+// These return the Unix time by which a job's health orders the record's last run: its due time, or else its
+// start. A further round keeps the place of the run that it repeats, and so hides no later failure.
+int64_t row_result_order_ms(const struct ledger_result *result);
+int64_t row_skip_order_ms(const struct ledger_skip *skip);
 // Returns the status of a result or skip record, and LEDGER_OPEN for other rows.
 enum ledger_status row_status(const struct event_row *row);
 

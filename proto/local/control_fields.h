@@ -335,6 +335,7 @@
     FIELD(1201, U64, schedule_version, NULL) \
     FIELD(1202, BOOL, has_due_time, NULL) \
     FIELD(1203, ID, root_request, NULL, hash) \
+    FIELD(1190, TIME, order_ms, NULL) \
     FIELD(24, PART, usage, NULL, ledger_usage, Usage) \
     FIELD(800, CONTENT, files, "files_bytes", 801) /* what the run has collected */ \
     FIELD(802, CONTENT, task_index, NULL, 803) /* lists what its tasks have collected */ \

@@ -288,6 +288,7 @@ struct ledger_root control_run_next_round(const struct control_run *run)
     root.round = (struct ledger_round){.schedule_version = run->schedule_version,
                                        .cause = run->cause,
                                        .time_ms = run->due_ms,
+                                       .order_ms = run->order_ms,
                                        .trigger = run->trigger,
                                        .number = (uint16_t)MIN_OF(MAX_OF(run->round, 1) + 1, UINT16_MAX),
                                        .has_due_time = run->has_due_time};

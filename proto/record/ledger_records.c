@@ -108,6 +108,7 @@ static const struct codec_field ROUND_FIELDS[] = {
     CODEC_ID_OR_ZERO(4, struct ledger_round, cause),
     CODEC_NUMBER(5, struct ledger_round, time_ms, 1, LIMIT_WALL_MS_MAX),
     CODEC_ANY(6, struct ledger_round, has_due_time),
+    CODEC_NUMBER(1190, struct ledger_round, order_ms, 0, LIMIT_WALL_MS_MAX),
 };
 const struct codec_record ledger_round_record = {CODEC_ROWS(ROUND_FIELDS, struct ledger_round),
                                                  .read = ledger_check_round};

@@ -65,7 +65,8 @@ struct ledger_occurrence {
 struct ledger_round {
     uint64_t schedule_version; // this, `cause` and `trigger` are those of the run's occurrence
     struct hash cause;
-    int64_t time_ms; // the run's due time, or else the time under which the history lists it
+    int64_t time_ms;  // the run's due time, or else the time under which the history lists it
+    int64_t order_ms; // Unix time by which the job's health orders the repeated outcomes, or 0 if unknown
     uint16_t trigger;
     uint16_t number; // from 2 on; 0 in the first round, where all fields are zero
     bool has_due_time;

@@ -165,6 +165,20 @@ static int find_old_node(struct repeat *repeat, char ret_name[NAME_SIZE])
     return COMMAND_DONE;
 }
 
+// Returns the `order_ms` of the round: the latest among the outcomes that it repeats. An --ensure job has
+// none, because its retry applies the current version, whichever has failed.
+static int64_t find_order_ms(const struct repeat *repeat)
+{
+    const struct run_request *request = &repeat->request;
+    if (trigger_by_number(&repeat->session.view.signed_.definition, repeat->run->trigger)->ensures)
+        return 0;
+    int64_t order_ms = repeat->run->order_ms;
+    for (size_t i = 0; i < repeat->tasks.count; i++)
+        if (node_id_is_among(&repeat->tasks.rows[i].target, request->targets, request->target_count))
+            order_ms = MAX_OF(order_ms, repeat->tasks.rows[i].order_ms);
+    return order_ms;
+}
+
 // Makes the request a further round of the run, or says why it is a run of its own.
 static int name_round(struct repeat *repeat, bool is_per_node)
 {
@@ -239,6 +253,8 @@ int commands_retry(const struct command_line *line)
         request->targets = repeat.targets;
         request->target_count = repeat.target_count;
     }
+    if (request->root.round.number)
+        request->root.round.order_ms = find_order_ms(&repeat);
     if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
         return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
                              repeat.job, RUN_REQUEST_OVERRIDE_SIZE_MAX);

@@ -86,7 +86,7 @@ void outcomes_add_report(struct job *job, const struct message_health *report, u
 
 static void update_last(struct job_last *last, enum ledger_status status, int64_t due_ms)
 {
-    if (due_ms >= last->due_ms)
+    if (due_ms > last->due_ms || (due_ms == last->due_ms && last->status != LEDGER_OK))
         *last = (struct job_last){due_ms, status};
 }
 
@@ -217,25 +217,6 @@ static bool is_replaced(const struct ledger_occurrence *of, const char *reason)
     return !of->due_ms && reason_code(reason) == REASON_REPLACED;
 }
 
-// Returns true for a retry of a scheduled run. It keeps that run's place, and so hides no later failure.
-static bool repeats_due_time(const struct ledger_round *round)
-{
-    return round->has_due_time && hash_is_zero(&round->cause);
-}
-
-// Returns the time by which the skip record's last run is ordered. A task that was missed during an outage is
-// recorded only after later ones have run.
-static int64_t skip_time_ms(const struct ledger_skip *skip)
-{
-    if (repeats_due_time(&skip->root.round))
-        return skip->root.round.time_ms;
-    if (run_kind_of(&skip->occurrence) == RUN_CALENDAR)
-        return skip->last_due_ms;
-    return reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->triggered_ms
-               ? skip->triggered_ms
-               : skip->at_ms;
-}
-
 static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_status status, int64_t due_ms,
                         int64_t written_ms)
 {
@@ -297,16 +278,6 @@ static enum ledger_status end_run(const struct jobs *jobs, struct job *job, stru
     return last.status;
 }
 
-// Returns the time by which the last run of the result is ordered.
-static int64_t result_time_ms(const struct ledger_result *result)
-{
-    if (repeats_due_time(&result->root.round))
-        return result->root.round.time_ms;
-    if (run_kind_of(&result->occurrence) == RUN_CALENDAR)
-        return ledger_result_due_ms(result, result->count - 1);
-    return result->started_ms ? result->started_ms : result->ended_ms;
-}
-
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
 {
     struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
@@ -314,7 +285,7 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
         return;
     const uint32_t last = result->count - 1;
     const int64_t ended_ms = MIN_OF(ledger_result_ended_ms(result, last), jobs->self->wall_ms + AHEAD_MS);
-    const int64_t due_ms = result_time_ms(result);
+    const int64_t due_ms = row_result_order_ms(result);
     const bool has_duration = result->status == LEDGER_OK && !jobs_is_fanout(job, &result->occurrence.target);
     for (uint32_t i = 0; has_duration && i < result->count; i++) {
         int64_t end_ms = ledger_result_ended_ms(result, i);
@@ -349,7 +320,7 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
 
 void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)
 {
-    const int64_t last_ms = skip_time_ms(skip);
+    const int64_t last_ms = row_skip_order_ms(skip);
     const int64_t first_ms =
         run_kind_of(&skip->occurrence) == RUN_CALENDAR ? skip->occurrence.due_ms : last_ms;
     if (!job->row || !is_of_run(jobs, job, &skip->occurrence) ||
@@ -435,7 +406,8 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
         return;
     const bool is_result = row->kind == EVENT_ROW_RESULT;
     const enum ledger_status status = row_status(row);
-    const int64_t due_ms = is_result ? result_time_ms(&row->is.result) : skip_time_ms(&row->is.skip);
+    const int64_t due_ms =
+        is_result ? row_result_order_ms(&row->is.result) : row_skip_order_ms(&row->is.skip);
     if (due_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready)
         return;
     struct job_node_outcomes *node = get_node(job, &of->target);
