@@ -2,7 +2,9 @@
 #include "node/ledger/history_rows.h"
 
 #include "proto/base/base.h"
+#include "proto/base/text.h"
 #include "proto/reason/reason.h"
+#include "proto/record/spread_settings.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -46,20 +48,49 @@ static void note_later(struct history_item *winner, const struct history_item *l
                                   .packed);
 }
 
+static const struct history_run *attempt_at(const struct history_item *row, size_t index)
+{
+    return index < row->run_count ? &row->runs[index] : &row->others[index - row->run_count];
+}
+
 // Moves the attempts of `loser` to `winner`, and marks its row for removal.
+static void move_attempts(struct history_item *winner, struct history_item *loser)
+{
+    for (size_t i = 0; i < loser->run_count + loser->other_count; i++)
+        *APPEND(winner->others, winner->other_count, winner->other_capacity) = *attempt_at(loser, i);
+    loser->run_count = loser->other_count = loser->count = 0;
+}
+
 static void absorb(struct history_item *winner, struct history_item *loser)
 {
     note_later(winner, loser);
     winner->order_ms = MAX_OF(winner->order_ms, loser->order_ms);
-    for (size_t i = 0; i < loser->run_count + loser->other_count; i++)
-        *APPEND(winner->others, winner->other_count, winner->other_capacity) =
-            i < loser->run_count ? loser->runs[i] : loser->others[i - loser->run_count];
-    loser->run_count = loser->other_count = loser->count = 0;
+    move_attempts(winner, loser);
 }
 
 static bool is_kept(const void *last_round, const struct history_item *row)
 {
     return row->count && row->root.round.number <= *(const uint16_t *)last_round;
+}
+
+// Removes the tasks of earlier rounds if the run's deciding round has divided the work differently, as after
+// an edit of --shards. The run keeps their attempts.
+static void drop_replaced_tasks(struct history_item *run)
+{
+    const uint16_t number = run->root.round.number;
+    const struct history_run *attempt = history_deciding_run(run);
+    const bool is_undivided = attempt && (attempt->exit_code >= 0 || attempt->signal > 0);
+    const struct history_item *current = NULL;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (task->root.round.number == number)
+            current = task;
+    for (struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const bool differs =
+            current ? spread_task_of(&task->key.target).count != spread_task_of(&current->key.target).count
+                    : is_undivided;
+        if (differs && task->root.round.number < number)
+            move_attempts(run, task);
+    }
 }
 
 void history_merge_rounds(struct history *history, uint16_t last_round)
@@ -94,6 +125,40 @@ void history_merge_rounds(struct history *history, uint16_t last_round)
         }
     }
     history_keep(history, is_kept, &last_round);
+    history_sort_by_run(history);
+    for (size_t i = 0; i < history->count; i++)
+        drop_replaced_tasks(&history->items[i]);
+    history_keep(history, is_kept, &last_round);
+}
+
+// Returns true if the id of an attempt of the run or its tasks, in any round, begins with `prefix`.
+static bool has_attempt(const struct history_item *run, const char *prefix)
+{
+    char hex[2 * RUN_ID_SIZE + 1];
+    for (const struct history_item *row = run; row <= run + run->task_count; row++)
+        for (size_t i = 0; i < row->run_count + row->other_count; i++) {
+            hex_encode(attempt_at(row, i)->run.b, RUN_ID_SIZE, hex);
+            if (text_starts_with(hex, prefix))
+                return true;
+        }
+    return false;
+}
+
+void history_keep_named(struct history *history, const char *prefix)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < history->count; i++)
+        is_found |= has_attempt(&history->items[i], prefix);
+    if (!is_found)
+        return;
+    bool is_named = false;
+    for (struct history_item *row = history->items; row < history->items + history->count; row++) {
+        if (!row->is_task)
+            is_named = has_attempt(row, prefix);
+        if (!is_named)
+            row->count = 0;
+    }
+    history_keep(history, is_kept, &(uint16_t){UINT16_MAX});
 }
 
 uint16_t history_round(const struct history_item *row)

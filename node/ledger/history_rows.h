@@ -115,6 +115,9 @@ struct attempts_key history_run_key(const struct history_item *row);
 // success, else a round in progress, else its latest failure. Drops the rounds after `last_round`. Call it
 // before history_split() and history_group_nodes().
 void history_merge_rounds(struct history *history, uint16_t last_round);
+// Keeps the runs with an attempt whose id begins with the hex `prefix`, and drops those that only share a
+// record with them. Keeps all if there is none, as for the id of a summary. The history must be sorted.
+void history_keep_named(struct history *history, const char *prefix);
 // Returns the latest round of a row and its tasks, counted from 1. The history must be sorted.
 uint16_t history_round(const struct history_item *row);
 

@@ -121,10 +121,12 @@ void api_runs_done(struct api *api, struct answer *answer)
     api_merge_rounds(answer);
     tally_split(api->ingest, &answer->history);
     api_sort_history(api, answer, &answer->history);
-    if (!answer->run_prefix[0])
+    if (answer->run_prefix[0]) {
+        history_keep_named(&answer->history, answer->run_prefix);
+    } else {
         history_merge(&answer->history, tally_find_trigger, api->ingest);
-    if (!answer->run_prefix[0])
         api_add_open_rows(api, answer, &answer->history);
+    }
     history_sort(&answer->history);
     if (answer->parent) {
         finish_last_run(api, answer);
