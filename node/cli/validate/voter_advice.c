@@ -103,6 +103,8 @@ int voter_advice_check_repeat(struct client *client, const struct definition *de
 static bool is_repair(const struct control_run *other, const struct control_run *run)
 {
     const enum ledger_status status = run_status_of_reply(other);
+    if (run_status_of_reply(run) == LEDGER_OPEN && hash_equal(&other->cause, &run->cause))
+        return false; // the run itself, which goes on with other nodes than that of the retry
     return status == LEDGER_OK || status == LEDGER_OPEN ||
            (other->ok_count && !hash_equal(&other->cause, &run->cause) && other->ended_ms > run->ended_ms);
 }

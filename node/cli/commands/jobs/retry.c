@@ -40,14 +40,15 @@ static void repeat_deinit(struct repeat *repeat)
     free(repeat->done);
 }
 
-// Refuses a run that has not ended or has succeeded, and a row that stands for several due times.
-static int check_outcome(const struct repeat *repeat)
+// Refuses a run that has not ended or has succeeded, and a row that stands for several due times. If the
+// user `names_node`, only the task of that node must have ended (retry_tasks.c).
+static int check_outcome(const struct repeat *repeat, bool names_node)
 {
     const struct control_run *run = repeat->run;
     const char *job = repeat->job;
     char from[INSTANT_TEXT_SIZE], until[INSTANT_TEXT_SIZE];
     const enum ledger_status outcome = run_status_of_reply(run);
-    if (outcome == LEDGER_OPEN)
+    if (outcome == LEDGER_OPEN && !(names_node && run->is_per_node))
         return print_failure("that run of %s has %s; wait for it, or use `katydid cancel %s`", job,
                              run_reply_is_retrying(run) ? "another attempt pending" : "not ended", job);
     if (outcome == LEDGER_OK)
@@ -90,7 +91,7 @@ static int find_run(struct repeat *repeat, const char *typed)
     if (!ref.run[0] && strcmp(run->job, ref.job) != 0)
         return print_failure("the agent returned a run of %s instead of %s; do not trust it", repeat->job,
                              typed);
-    return check_outcome(repeat);
+    return COMMAND_DONE;
 }
 
 // Returns true if the row was declared lost without a result from the node that may have started it.
@@ -228,6 +229,7 @@ int commands_retry(const struct command_line *line)
     struct run_request *request = &repeat.request;
     RETURN_IF_ERROR(session_open_signing(line, session));
     RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0)));
+    RETURN_IF_ERROR(check_outcome(&repeat, command_line_has(line, "on")));
     RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat.run->job, &session->view));
     const struct definition *definition = &session->view.signed_.definition;
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));

@@ -22,6 +22,12 @@
 #include <stdio.h>
 #include <string.h>
 
+// Returns the Unix time at which the run has ended, or now while other nodes are still running it.
+static int64_t end_ms(const struct control_run *run)
+{
+    return run->status == LEDGER_OPEN ? clock_wall_ms() : run->ended_ms;
+}
+
 static void add_context(struct repeat *repeat, const char *name, const char *value)
 {
     repeat->context[repeat->request.context_count++] =
@@ -264,7 +270,7 @@ static int copy_upstream(struct repeat *repeat)
     const struct upstream_runs_query query = {
         &repeat->session.view.signed_.definition,
         trigger_position(&repeat->session.view.signed_.definition, run->trigger), &run->root,
-        is_given_up ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : run->ended_ms), repeat->node};
+        is_given_up ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : end_ms(run)), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
     int64_t ended_ms = 0;
@@ -367,7 +373,7 @@ int retry_cause_copy(struct repeat *repeat)
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
     }
-    const struct result_query query = {run->job, MAX_OF(run->due_ms, run->ended_ms), .cause = &run->cause};
+    const struct result_query query = {run->job, MAX_OF(run->due_ms, end_ms(run)), .cause = &run->cause};
     const struct bytes record = result_fetch_field(&repeat->session.client, &query, &repeat->arena);
     struct frame_member change = {0};
     if (member_change_decode(record, &run->cause, &change))

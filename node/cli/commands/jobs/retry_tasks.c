@@ -30,8 +30,28 @@ static int compare_nodes(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct node_id));
 }
 
+// Collects the tasks of a due time that no node has started. The history lists them as separate rows.
+static int find_unstarted_tasks(struct repeat *repeat)
+{
+    struct client *client = &repeat->session.client;
+    const struct control_run *run = repeat->run;
+    const struct control_request request = run_search_period(run->job, run->due_ms, run->due_ms);
+    client_send(client, &request);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
+        const struct control_run *row = &reply.is.run;
+        const bool has_trigger =
+            row->trigger == run->trigger && row->schedule_version == run->schedule_version;
+        if (has_trigger && control_run_is_calendar(row) && row->due_ms <= run->due_ms &&
+            run->due_ms <= row->last_due_ms)
+            task_rows_add(&repeat->tasks, row);
+    }
+    return client_has_answer(client) ? COMMAND_DONE : client_end(client);
+}
+
 int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
 {
+    if (!repeat->tasks.count && control_run_is_calendar(repeat->run))
+        RETURN_IF_ERROR(find_unstarted_tasks(repeat));
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
     const char *waiting = NULL, *left_out = NULL;
     size_t left_out_count = 0;
@@ -50,7 +70,7 @@ int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
         left_out_count++;
     }
     if (waiting && !repeat->target_count)
-        return print_failure("the task of %s on %s is being retried, or may still run when that node returns "
+        return print_failure("the task of %s on %s has not ended, or may still run when that node returns "
                              "or its drain ends; wait for it, or use `katydid cancel %s`",
                              repeat->job, waiting, repeat->job);
     if (only && !repeat->target_count)
