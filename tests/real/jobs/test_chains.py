@@ -376,7 +376,7 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         good, *bad = (other.name for other in self.nodes)
         node.add("snap", "--every", "30d", "--spread", "all", "--shell", 'echo "at=$KATYDID_NODE" >> "$KATYDID_OUTPUT"')
         node.add("copy", "--after", "snap", "--spread", "all", "--input", "AT=snap.at", "--shell",
-                 f"test $KATYDID_NODE = {good} || {{ test $KATYDID_CAUSE = retry && echo $AT >> {seen}; }}")
+                 f"test $KATYDID_NODE = {good} || {{ test $KATYDID_CAUSE = retry && echo $KATYDID_NODE=$AT >> {seen}; }}")
         for other in self.nodes:
             fleet.wait_until(lambda: any(job["name"] == "copy" for job in other.ask("jobs")), 20, "the job has arrived")
         node.run("run", "snap", "--wait")
@@ -384,11 +384,9 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         fleet.wait_until(lambda: len(ended()) == 3, 20, "all tasks have ended")
         why = node.ask("why", "copy")
         self.assertEqual({item["node"]: item["value"] for item in why["inputs"]}, {name: name for name in (good, *bad)})
-        self.assertIn("--on NODE", node.run("retry", why["tasks"][0]["run"], status=fleet.FAILED).stderr)
-        for name in bad:
-            node.run("retry", why["tasks"][0]["run"], "--on", name, "--wait")
+        self.assertEqual([run["outcome"] for run in node.ask("retry", why["tasks"][0]["run"], "--chain")["runs"]], ["ok", "ok"])
         with open(seen) as tasks:
-            self.assertEqual(tasks.read().split(), bad)
+            self.assertCountEqual(tasks.read().split(), [f"{name}={name}" for name in bad])
 
 
 if __name__ == "__main__":

@@ -12,7 +12,6 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
-#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
@@ -33,7 +32,6 @@ static void repeat_deinit(struct repeat *repeat)
     graph_deinit(&repeat->graph);
     buffer_deinit(&repeat->payload_data);
     buffer_deinit(&repeat->done_nodes);
-    buffer_deinit(&repeat->upstream_files);
     task_rows_deinit(&repeat->runs);
     task_rows_deinit(&repeat->tasks);
     free(repeat->targets);
@@ -85,9 +83,6 @@ static int find_run(struct repeat *repeat, const char *typed)
                             ref.run[0] ? "called" : "of", typed);
     const struct control_run *run = repeat->run = repeat->runs.rows;
     repeat->job = name_short_job(run->job);
-    repeat->typed = run->has_run
-                        ? arena_text_format(&repeat->arena, "%s", print_hex(&run->run, RUN_ID_SIZE).text)
-                        : typed;
     if (!ref.run[0] && strcmp(run->job, ref.job) != 0)
         return print_failure("the agent returned a run of %s instead of %s; do not trust it", repeat->job,
                              typed);
@@ -205,7 +200,7 @@ static int name_round(struct repeat *repeat, bool is_per_node)
 static void print_request(const struct repeat *repeat)
 {
     const struct run_request *request = &repeat->request;
-    print_line("retrying %s", repeat->job);
+    print_line("retrying %s%s%s", repeat->job, repeat->node ? " on " : "", repeat->node ? repeat->node : "");
     if (request->data.size)
         run_data_print("  data      ",
                        request->payload_bytes ? buffer_view(&repeat->payload_data) : request->data,
@@ -218,6 +213,55 @@ static void print_request(const struct repeat *repeat)
     for (size_t i = 0; i < request->variable_count; i++)
         print_line("  variable  %s", request->variables[i]);
     fflush(stdout);
+}
+
+// Completes, checks and shows a request whose inputs and nodes are set.
+static int finish_request(struct repeat *repeat)
+{
+    struct session *session = &repeat->session;
+    struct run_request *request = &repeat->request;
+    const struct definition *definition = &session->view.signed_.definition;
+    if (request->root.round.number)
+        request->root.round.order_ms = find_order_ms(repeat);
+    if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
+        return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
+                             repeat->job, RUN_REQUEST_OVERRIDE_SIZE_MAX);
+    if (request->has_arguments || request->variable_count || request->data.size) {
+        memcpy(request->user, definition->user, sizeof request->user);
+        RETURN_IF_ERROR(
+            sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    }
+    if (!session->is_printing)
+        print_request(repeat);
+    return COMMAND_DONE;
+}
+
+// Submits one request for each chosen node, with that node's inputs. A node whose inputs cannot be passed
+// fails the command, but does not hold up the others.
+static int submit_each_node(const struct command_line *line, struct repeat *repeat)
+{
+    const struct run_request shared = repeat->request;
+    AUTO_FREE struct run_request *parts = base_alloc(repeat->tasks.count + 1, sizeof *parts);
+    size_t count = 0;
+    for (size_t i = 0; i < repeat->tasks.count; i++) {
+        const struct control_run *task = &repeat->tasks.rows[i];
+        if (!node_id_is_among(&task->target, shared.targets, shared.target_count))
+            continue;
+        repeat->node = retry_tasks_node(task);
+        repeat->request = shared;
+        repeat->request.targets = &task->target;
+        repeat->request.target_count = 1;
+        if (retry_cause_copy(repeat) == COMMAND_DONE && finish_request(repeat) == COMMAND_DONE)
+            parts[count++] = repeat->request;
+        else
+            print_notice("left out %s for that reason", repeat->node);
+    }
+    if (!count)
+        return print_failure(
+            "no task of that run of %s can get its inputs again; run its upstream job to start a new chain",
+            repeat->job);
+    RETURN_IF_ERROR(run_request_submit_parts(line, &repeat->session, parts, count));
+    return count == shared.target_count ? COMMAND_DONE : COMMAND_FAILED;
 }
 
 int commands_retry(const struct command_line *line)
@@ -236,8 +280,6 @@ int commands_retry(const struct command_line *line)
     RETURN_IF_ERROR(voter_advice_check_retry(&session->client, definition, repeat.run));
     RETURN_IF_ERROR(run_request_prepare(line, session, request));
     request->root = repeat.run->root;
-    request->context = repeat.context;
-    request->variables = repeat.variables;
     const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (!is_per_node && command_line_has(line, "on"))
         return print_usage("--on selects a task of a job with --spread all, which %s is not", repeat.job);
@@ -255,19 +297,10 @@ int commands_retry(const struct command_line *line)
         request->targets = repeat.targets;
         request->target_count = repeat.target_count;
     }
-    if (request->root.round.number)
-        request->root.round.order_ms = find_order_ms(&repeat);
-    if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
-        return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
-                             repeat.job, RUN_REQUEST_OVERRIDE_SIZE_MAX);
-    if (request->has_arguments || request->variable_count || request->data.size) {
-        memcpy(request->user, definition->user, sizeof request->user);
-        RETURN_IF_ERROR(
-            sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
-    }
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         RETURN_IF_ERROR(warn_of_offline_nodes(&repeat));
-    if (!session->is_printing)
-        print_request(&repeat);
+    if (repeat.has_node_inputs)
+        return submit_each_node(line, &repeat);
+    RETURN_IF_ERROR(finish_request(&repeat));
     return run_request_submit(line, session, request);
 }

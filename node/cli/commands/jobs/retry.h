@@ -12,25 +12,26 @@ struct repeat {
     struct graph graph; // empty until it is needed
     struct task_rows runs, tasks;
     const struct control_run *run; // the run to repeat
-    const char *typed;             // how the user named it
     const char *job;               // its short name
     const char *node;              // for a job on every node: the only node that is to run it, or NULL
     struct hash payload;           // the request's data, if the event has a payload
-    struct buffer payload_data, done_nodes, upstream_files;
+    struct buffer payload_data, done_nodes;
     struct run_request request;
-    const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
-    const char *variables[LIMIT_INPUT_COUNT_MAX];
-    struct run_request old;         // the request of that run, or zero
-    struct node_id *targets, *done; // owned
+    const char **context, **variables; // those of the request, in `arena`
+    bool has_node_inputs;              // each node has its own inputs, and so needs its own request
+    struct run_request old;            // the request of that run, or zero
+    struct node_id *targets, *done;    // owned
     size_t target_count, target_capacity, done_count, done_capacity;
 };
 
-// Puts what the old run was given into the request.
+// Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
 
 // The nodes of a per-node job decide for themselves, so those that did not succeed are named: all of them, or
 // the one called `only`.
 int retry_tasks_choose_nodes(struct repeat *repeat, const char *only) WARN_UNUSED;
+// Returns the name of the node that owes the task. It is borrowed from the row.
+const char *retry_tasks_node(const struct control_run *task);
 // Leaves out the tasks that succeeded. With `spread: N`, their nodes must not get another task either.
 int retry_tasks_choose(struct repeat *repeat) WARN_UNUSED;
 // Lets downstream jobs have the files of the tasks that are not run again.

@@ -241,16 +241,17 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
 
 static int copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
 {
+    CLEANUP(buffer_deinit) struct buffer files = {0};
     for (const struct upstream_run *item = upstream->items; item < upstream->items + upstream->count;
          item++) {
         if (item->has_task_files && !item->files.size_bytes)
             return print_failure("no reachable node has the list of the files of that run of %s; `katydid "
                                  "run %s` starts a new chain",
                                  name_short_job(item->job), name_short_job(item->job));
-        buffer_add(&repeat->upstream_files, &item->files.hash, HASH_SIZE);
-        buffer_add_u64(&repeat->upstream_files, item->files.size_bytes);
+        buffer_add(&files, &item->files.hash, HASH_SIZE);
+        buffer_add_u64(&files, item->files.size_bytes);
     }
-    repeat->request.upstream_files = buffer_view(&repeat->upstream_files);
+    repeat->request.upstream_files = bytes_of(arena_text(&repeat->arena, buffer_view(&files)), files.size);
     return COMMAND_DONE;
 }
 
@@ -276,10 +277,10 @@ static int copy_upstream(struct repeat *repeat)
     int64_t ended_ms = 0;
     upstream_runs_find(&repeat->session.client, &query, &upstream);
     if (upstream.has_node_runs && !repeat->node && query.definition->spread == DEFINITION_SPREAD_ALL &&
-        (query.definition->input_count || query.definition->files.takes_upstream))
-        return print_failure("each node of %s has its own inputs; repeat one node at a time with "
-                             "`katydid retry %s --on NODE`",
-                             repeat->job, repeat->typed);
+        (query.definition->input_count || query.definition->files.takes_upstream)) {
+        repeat->has_node_inputs = true;
+        return COMMAND_DONE;
+    }
     if (!upstream.is_complete)
         return print_failure(
             "the upstream runs of that run of %s are not in the history of any reachable node; "
@@ -359,6 +360,10 @@ int retry_cause_copy(struct repeat *repeat)
     const struct definition_trigger *trigger = run->trigger_text[0] && run->trigger < LIMIT_TRIGGER_COUNT_MAX
                                                    ? trigger_by_number(definition, run->trigger)
                                                    : NULL;
+    repeat->request.context = repeat->context =
+        arena_alloc(&repeat->arena, RUN_REQUEST_CONTEXT_COUNT_MAX, sizeof(char *));
+    repeat->request.variables = repeat->variables =
+        arena_alloc(&repeat->arena, LIMIT_INPUT_COUNT_MAX, sizeof(char *));
     if (trigger && trigger->kind == DEFINITION_AFTER)
         return copy_upstream(repeat);
     if (trigger && trigger->kind == DEFINITION_FILE)

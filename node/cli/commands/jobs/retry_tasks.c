@@ -25,6 +25,11 @@ static bool may_still_run(const struct control_run *row)
            (held && reason_number(held, "until") >= clock_wall_ms());
 }
 
+const char *retry_tasks_node(const struct control_run *task)
+{
+    return task->node[0] ? task->node : task->owner; // a task that never started has no executor
+}
+
 static int compare_nodes(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct node_id));
@@ -56,7 +61,7 @@ int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
     const char *waiting = NULL, *left_out = NULL;
     size_t left_out_count = 0;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
-        const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
+        const char *node = retry_tasks_node(row);
         const bool is_wanted = !only || strcmp(node, only) == 0;
         if (run_target_of(&row->target) != RUN_ONE_NODE || row->status == LEDGER_OK)
             continue;

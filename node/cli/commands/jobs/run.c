@@ -381,11 +381,10 @@ static int wait_for_result(struct session *session, const struct record_id *requ
     return ret_row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
-static int wait_for_chain(const struct command_line *line, struct session *session,
-                          const struct record_id *id, const struct run_request *request, json_t *document)
+static int wait_for_chain(bool is_chain, struct session *session, const struct record_id *id,
+                          const struct run_request *request, json_t *document)
 {
     struct control_run row = {0};
-    const bool is_chain = command_line_has(line, "chain");
     if (is_chain)
         RESULT_HINT(printf("%s: ", name_short_job(session->view.job)));
     const int status = wait_for_result(session, id, document, &row);
@@ -397,35 +396,44 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
     return status == COMMAND_DONE ? rest : status;
 }
 
-// Requests one run for each group of nodes that fits into a request. JSON lists them under "runs".
-static int submit_divided(const struct command_line *line, struct session *session,
-                          const struct run_request *request)
+int run_request_submit_parts(const struct command_line *line, struct session *session,
+                             struct run_request *parts, size_t count)
 {
-    const char *job = name_short_job(session->view.job);
-    const size_t size = sign_target_count_max(), count = (request->target_count + size - 1) / size;
+    const bool is_chain = command_line_has(line, "chain");
     AUTO_FREE struct record_id *ids = base_alloc(count, sizeof *ids);
     int status = COMMAND_DONE;
-    for (size_t i = 0; i < count; i++) {
-        struct run_request part = *request;
-        part.targets += i * size;
-        part.target_count = MIN_OF(request->target_count - i * size, size);
-        RETURN_IF_ERROR(put_request(session, &part, &ids[i]));
-    }
+    for (size_t i = 0; i < count; i++)
+        RETURN_IF_ERROR(put_request(session, &parts[i], &ids[i]));
     if (session->is_printing)
         return COMMAND_DONE;
-    if (!request->root.round.number)
-        print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
-                     request->target_count, count, job);
     json_auto_t *runs = json_array();
     for (size_t i = 0; i < count; i++) {
         json_t *document = json_pack("{s:o}", "request", document_hex(&ids[i], sizeof *ids));
-        if ((command_line_has(line, "wait") || command_line_has(line, "chain")) &&
-            wait_for_chain(line, session, &ids[i], request, document) != COMMAND_DONE)
+        const bool ends_run = !parts[i].root.round.number || i == count - 1;
+        if ((command_line_has(line, "wait") || is_chain) &&
+            wait_for_chain(is_chain && ends_run, session, &ids[i], &parts[i], document) != COMMAND_DONE)
             status = COMMAND_FAILED;
         json_array_append_new(runs, document);
     }
-    RESULT_FINISH(json_pack("{s:s, s:O}", "name", job, "runs", runs));
+    RESULT_FINISH(json_pack("{s:s, s:O}", "name", name_short_job(session->view.job), "runs", runs));
     return status;
+}
+
+// Requests one run for each group of nodes that fits into a request.
+static int submit_divided(const struct command_line *line, struct session *session,
+                          const struct run_request *request)
+{
+    const size_t size = sign_target_count_max(), count = (request->target_count + size - 1) / size;
+    AUTO_FREE struct run_request *parts = base_alloc(count, sizeof *parts);
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = *request;
+        parts[i].targets += i * size;
+        parts[i].target_count = MIN_OF(request->target_count - i * size, size);
+    }
+    if (!request->root.round.number && !session->is_printing)
+        print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
+                     request->target_count, count, name_short_job(session->view.job));
+    return run_request_submit_parts(line, session, parts, count);
 }
 
 int run_request_submit(const struct command_line *line, struct session *session, struct run_request *request)
@@ -445,7 +453,7 @@ int run_request_submit(const struct command_line *line, struct session *session,
                           request->target_count);
     json_auto_t *document = json_pack("{s:s, s:o}", "name", job, "request", document_hex(&id, sizeof id));
     if (command_line_has(line, "wait") || command_line_has(line, "chain"))
-        status = wait_for_chain(line, session, &id, request, document);
+        status = wait_for_chain(command_line_has(line, "chain"), session, &id, request, document);
     else
         RESULT_HINT(print_line("requested a run of %s; `katydid runs %s` shows it", job, job));
     RESULT_FINISH(json_incref(document));

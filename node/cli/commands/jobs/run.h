@@ -13,5 +13,9 @@ int run_request_prepare(const struct command_line *line, const struct session *s
 // Signs and submits the request, waits as --wait and --chain say, and prints the outcome.
 int run_request_submit(const struct command_line *line, struct session *session,
                        struct run_request *request) WARN_UNUSED;
+// The same for `count` requests for different nodes, which are all submitted before the wait. JSON lists them
+// under "runs".
+int run_request_submit_parts(const struct command_line *line, struct session *session,
+                             struct run_request *parts, size_t count) WARN_UNUSED;
 
 #endif
