@@ -152,6 +152,38 @@ static void runs_that_must_stay_displace_no_other_history(void **state)
     assert_int_equal(count_of("main/p"), 1);
 }
 
+static void rounds_are_pruned_together(void **state)
+{
+    (void)state;
+    const struct node_id nodes[] = {{{1}}, {{2}}};
+    struct effect_write retain = {.kind = EFFECT_WRITE_RETAIN, .job = "main/p", .keep_runs = 1};
+    put_tasks(1, nodes, 2);
+    put_tasks(2, nodes, 2);
+    struct buffer body = {0};
+    struct ledger_occurrence retry = support_due("p", 0);
+    const struct ledger_round round = {.schedule_version = retry.schedule_version,
+                                       .trigger = retry.trigger,
+                                       .cause = {{1}},
+                                       .time_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS,
+                                       .number = 2};
+    buffer_add_u32(&body, 1);
+    retry.cause = support_store_sign(fixture, 1, ENVELOPE_RUN_REQUEST, &body);
+    retry.trigger = UINT16_MAX;
+    retry.target = nodes[1];
+    struct ledger_result result = support_result(&retry, LEDGER_OK);
+    result.root = (struct ledger_root){.time_ms = round.time_ms, .cause = round.cause, .round = round};
+    result.started_ms = result.ended_ms = SUPPORT_WALL_MS + 30 * MINUTE_MS;
+    support_store_result(fixture, &result);
+    support_store_write(fixture, &retain);
+    support_store_settle(fixture);
+    assert_int_equal(count_newest(100), 5); // the stored request holds the first round too
+    support_store_write(fixture,
+                        &(struct effect_write){.kind = EFFECT_WRITE_RECORD_DROP, .record = retry.cause});
+    support_store_write(fixture, &retain);
+    support_store_settle(fixture);
+    assert_int_equal(count_newest(100), 2);
+}
+
 static void a_hold_keeps_a_failed_run_at_the_size_limit(void **state)
 {
     (void)state;
@@ -288,6 +320,8 @@ static void a_page_holds_a_whole_run_of_any_size(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(rounds_are_pruned_together, support_store_set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(jobs_that_share_a_cause_are_read_apart, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(finished_batches_displace_only_their_own_tasks, support_store_set_up,

@@ -1,0 +1,109 @@
+# test_rounds.py - the rounds that `retry` adds to a run: health, edits, several nodes, and followers.
+import os
+import subprocess
+import time
+
+import fleet
+import fleet_case
+import history
+import http_client
+
+IS_RETRY = "test $KATYDID_CAUSE = retry"
+EACH = ("--spread", "all")
+
+
+def listed(node, job):
+    return node.ask("runs", job)["items"]
+
+
+def outcomes(node, job):
+    return [row["outcome"] for row in listed(node, job)]
+
+
+def id_of(row):
+    return row["run"] or row["tasks"][0]["run"]
+
+
+class Rounds(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.node("one")
+        self.node.init()
+        self.http = http_client.by_agent(self.node)
+        self.gate = self.fleet.path("gate")
+        self.await_gate = f"until test -e {self.gate}; do sleep 0.05; done"
+
+    def test_older_run_does_not_clear_a_newer_failure(self):
+        node = self.node
+        for job, options, start in ("manual", (), "run"), ("each", EACH, "emit"), ("cut", ("--shards", "2"), "emit"):
+            node.add(job, "--event", job, *options, "--shell", IS_RETRY)
+            for _ in range(2):
+                node.run(start, job, "--wait", status=fleet.FAILED)
+            node.run("retry", id_of(listed(node, job)[1]), "--wait")
+            self.assertIn(f"job {job}", node.run("status", status=fleet.FAILED).stdout)
+            node.run("retry", job, "--wait")
+            node.run("status")
+
+    def test_tasks_from_before_an_edit_are_not_listed(self):
+        for job, edit, count in ("fewer", ("--shards", "2"), 2), ("whole", ("--spread", "one"), 0):
+            self.node.add(job, "--shards", "3", "--shell", f'echo $KATYDID_CAUSE; {IS_RETRY} -o "$KATYDID_SHARD" = 0')
+            old = self.node.ask("run", job, "--wait", status=fleet.FAILED)["tasks"][1]["run"]
+            self.node.run("set", job, *edit)
+            self.node.run("retry", old, "--wait")
+            self.assertEqual([task["outcome"] for task in listed(self.node, job)[0].get("tasks", [])], ["ok"] * count)
+            self.assertEqual(self.node.run("logs", old).stdout, "manual\n")
+
+    def test_id_names_one_run_of_a_frequent_job(self):
+        self.node.add("tick", "--every", "1s", "--count", "3", "--shell", IS_RETRY)
+        fleet.wait_until(lambda: outcomes(self.node, "tick") == ["failed"] * 3, 20, "all have failed")
+        for count, row in enumerate(listed(self.node, "tick"), 1):
+            self.node.run("retry", row["run"], "--wait")
+            self.assertEqual(outcomes(self.node, "tick"), ["ok"] * count + ["failed"] * (3 - count))
+
+    def test_round_is_followed(self):
+        self.node.add("job", "--shell", f"{IS_RETRY} || exit; echo begun; {self.await_gate}; echo ended")
+        self.node.run("run", "job", "--wait", status=fleet.FAILED)
+        due = listed(self.node, "job")[0]["due"]
+        with self.http.open("/v1/events") as response:
+            events = http_client.events(response)
+            self.assertEqual(next(events)[0], "watch")
+            updates = ((data["round"], data["due"], data["outcome"]) for name, data in events if name == "run")
+            self.node.run("retry", "job")
+            self.assertEqual(next(updates), (2, due, None))
+            with subprocess.Popen(self.node.command("logs", "job", "--follow"), env=self.fleet.environment, text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as logs:
+                first = logs.stdout.readline()
+                os.mknod(self.gate)
+                self.assertEqual((first, logs.stdout.read(), logs.wait()), ("begun\n", "ended\n", 0))
+            self.assertEqual(next(updates), (2, due, "ok"))
+
+    def test_rounds_on_two_nodes_overlap(self):
+        node = self.node
+        node.add("up", "--event", "go", *EACH, "--shell", f"{IS_RETRY} || exit; test $KATYDID_NODE = two || {self.await_gate}")
+        node.add("down", "--after", "up", "--", "true")
+        self.fleet.join("two", node)
+        node.run("emit", "go")
+        fleet.wait_until(lambda: [row.get("tasks_failed") for row in listed(node, "up")] == [2], 30, "both have failed")
+        node.run("retry", "up", "--on", "one")
+        fleet.wait_until(lambda: outcomes(node, "up") == [None], 20, "the round has begun")
+        self.assertIn("has not ended", node.run("retry", "up", "--on", "one", status=fleet.FAILED).stderr)
+        node.run("retry", "up", "--on", "two", "--wait")
+        self.assertEqual((outcomes(node, "up"), outcomes(node, "down")), ([None], []))
+        os.mknod(self.gate)
+        fleet.wait_until(lambda: outcomes(node, "up") == outcomes(node, "down") == ["ok"], 30, "the chain has gone on")
+
+    def test_paused_due_time_is_repeated_on_every_node(self):
+        node, two = self.node, self.fleet.join("two", self.node)
+        node.add("job", *EACH, "--", "true")
+        node.run("pause", "job")
+        due = int(time.time() + 3 * fleet.PATIENCE)
+        node.run("set", "job", "--at", history.text_of(due * 1000))
+        fleet.wait_until(lambda: time.time() > due, 20, "the time has passed")
+        node.run("resume", "job")
+        fleet.wait_until(lambda: outcomes(node, "job") == ["skipped"] * 2, 30, "both have skipped it")
+        fleet.wait_until(lambda: not two.ask("show", "job")["paused"], 20, "both have resumed")
+        node.run("retry", "job", "--wait")
+        self.assertEqual([task["outcome"] for task in listed(node, "job")[0]["tasks"]], ["ok", "ok"])
+
+
+if __name__ == "__main__":
+    fleet_case.main()
