@@ -63,6 +63,7 @@ struct history_item {
     uint64_t count;      // number of due times that the row covers
     int64_t at_ms;
     int64_t triggered_ms;  // the earliest `triggered_ms` of its records, or 0 if none has one
+    int64_t order_ms;      // the latest row_result_order_ms() or row_skip_order_ms() of its records, or 0
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     bool is_derived;       // no record stands behind this row (history_node_runs.h)
     int64_t deadline_ms;   // of a derived row, from its run record, or 0
@@ -114,6 +115,9 @@ struct attempts_key history_run_key(const struct history_item *row);
 // success, else a round in progress, else its latest failure. Drops the rounds after `last_round`. Call it
 // before history_split() and history_group_nodes().
 void history_merge_rounds(struct history *history, uint16_t last_round);
+// Keeps the runs with an attempt whose id begins with the hex `prefix`, and drops those that only share a
+// record with them. Keeps all if there is none, as for the id of a summary. The history must be sorted.
+void history_keep_named(struct history *history, const char *prefix);
 // Returns the latest round of a row and its tasks, counted from 1. The history must be sorted.
 uint16_t history_round(const struct history_item *row);
 

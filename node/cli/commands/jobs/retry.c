@@ -12,7 +12,6 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
-#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
@@ -30,23 +29,24 @@ static void repeat_deinit(struct repeat *repeat)
 {
     session_close(&repeat->session);
     arena_deinit(&repeat->arena);
+    graph_deinit(&repeat->graph);
     buffer_deinit(&repeat->payload_data);
     buffer_deinit(&repeat->done_nodes);
-    buffer_deinit(&repeat->upstream_files);
     task_rows_deinit(&repeat->runs);
     task_rows_deinit(&repeat->tasks);
     free(repeat->targets);
     free(repeat->done);
 }
 
-// Refuses a run that has not ended or has succeeded, and a row that stands for several due times.
-static int check_outcome(const struct repeat *repeat)
+// Refuses a run that has not ended or has succeeded, and a row that stands for several due times. If the
+// user `names_node`, only the task of that node must have ended (retry_tasks.c).
+static int check_outcome(const struct repeat *repeat, bool names_node)
 {
     const struct control_run *run = repeat->run;
     const char *job = repeat->job;
     char from[INSTANT_TEXT_SIZE], until[INSTANT_TEXT_SIZE];
     const enum ledger_status outcome = run_status_of_reply(run);
-    if (outcome == LEDGER_OPEN)
+    if (outcome == LEDGER_OPEN && !(names_node && run->is_per_node))
         return print_failure("that run of %s has %s; wait for it, or use `katydid cancel %s`", job,
                              run_reply_is_retrying(run) ? "another attempt pending" : "not ended", job);
     if (outcome == LEDGER_OK)
@@ -83,13 +83,10 @@ static int find_run(struct repeat *repeat, const char *typed)
                             ref.run[0] ? "called" : "of", typed);
     const struct control_run *run = repeat->run = repeat->runs.rows;
     repeat->job = name_short_job(run->job);
-    repeat->typed = run->has_run
-                        ? arena_text_format(&repeat->arena, "%s", print_hex(&run->run, RUN_ID_SIZE).text)
-                        : typed;
     if (!ref.run[0] && strcmp(run->job, ref.job) != 0)
         return print_failure("the agent returned a run of %s instead of %s; do not trust it", repeat->job,
                              typed);
-    return check_outcome(repeat);
+    return COMMAND_DONE;
 }
 
 // Returns true if the row was declared lost without a result from the node that may have started it.
@@ -133,9 +130,9 @@ static int load_payload(struct repeat *repeat)
 }
 
 // Returns true if the node reads the job's results: as a peer, or because it runs the job or one after it.
-static bool reads_results(const struct repeat *repeat, const struct graph *graph,
-                          const struct control_member *node)
+static bool reads_results(const struct repeat *repeat, const struct control_member *node)
 {
+    const struct graph *graph = &repeat->graph;
     if (!node->is_worker ||
         definition_selects(&repeat->session.view.signed_.definition, node->name, &node->labels, true))
         return true;
@@ -151,18 +148,31 @@ static bool reads_results(const struct repeat *repeat, const struct graph *graph
 static int find_old_node(struct repeat *repeat, char ret_name[NAME_SIZE])
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
-    CLEANUP(graph_deinit) struct graph graph = {0};
     RETURN_IF_ERROR(demand_nodes_load(&repeat->session.client, &nodes));
     for (size_t i = 0; i < nodes.count && !ret_name[0]; i++) {
         const struct control_member *node = &nodes.members[i];
         if (node->has_unknown_features || features_has(&node->features, FEATURES_ROUNDS))
             continue;
-        if (node->is_worker && !graph.count)
-            RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
-        if (reads_results(repeat, &graph, node))
+        if (node->is_worker && !repeat->graph.count)
+            RETURN_IF_ERROR(graph_load(&repeat->graph, &repeat->session));
+        if (reads_results(repeat, node))
             snprintf(ret_name, NAME_SIZE, "%s", node->name);
     }
     return COMMAND_DONE;
+}
+
+// Returns the `order_ms` of the round: the latest among the outcomes that it repeats. An --ensure job has
+// none, because its retry applies the current version, whichever has failed.
+static int64_t find_order_ms(const struct repeat *repeat)
+{
+    const struct run_request *request = &repeat->request;
+    if (trigger_by_number(&repeat->session.view.signed_.definition, repeat->run->trigger)->ensures)
+        return 0;
+    int64_t order_ms = repeat->run->order_ms;
+    for (size_t i = 0; i < repeat->tasks.count; i++)
+        if (node_id_is_among(&repeat->tasks.rows[i].target, request->targets, request->target_count))
+            order_ms = MAX_OF(order_ms, repeat->tasks.rows[i].order_ms);
+    return order_ms;
 }
 
 // Makes the request a further round of the run, or says why it is a run of its own.
@@ -190,7 +200,7 @@ static int name_round(struct repeat *repeat, bool is_per_node)
 static void print_request(const struct repeat *repeat)
 {
     const struct run_request *request = &repeat->request;
-    print_line("retrying %s", repeat->job);
+    print_line("retrying %s%s%s", repeat->job, repeat->node ? " on " : "", repeat->node ? repeat->node : "");
     if (request->data.size)
         run_data_print("  data      ",
                        request->payload_bytes ? buffer_view(&repeat->payload_data) : request->data,
@@ -205,6 +215,55 @@ static void print_request(const struct repeat *repeat)
     fflush(stdout);
 }
 
+// Completes, checks and shows a request whose inputs and nodes are set.
+static int finish_request(struct repeat *repeat)
+{
+    struct session *session = &repeat->session;
+    struct run_request *request = &repeat->request;
+    const struct definition *definition = &session->view.signed_.definition;
+    if (request->root.round.number)
+        request->root.round.order_ms = find_order_ms(repeat);
+    if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
+        return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
+                             repeat->job, RUN_REQUEST_OVERRIDE_SIZE_MAX);
+    if (request->has_arguments || request->variable_count || request->data.size) {
+        memcpy(request->user, definition->user, sizeof request->user);
+        RETURN_IF_ERROR(
+            sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    }
+    if (!session->is_printing)
+        print_request(repeat);
+    return COMMAND_DONE;
+}
+
+// Submits one request for each chosen node, with that node's inputs. A node whose inputs cannot be passed
+// fails the command, but does not hold up the others.
+static int submit_each_node(const struct command_line *line, struct repeat *repeat)
+{
+    const struct run_request shared = repeat->request;
+    AUTO_FREE struct run_request *parts = base_alloc(repeat->tasks.count + 1, sizeof *parts);
+    size_t count = 0;
+    for (size_t i = 0; i < repeat->tasks.count; i++) {
+        const struct control_run *task = &repeat->tasks.rows[i];
+        if (!node_id_is_among(&task->target, shared.targets, shared.target_count))
+            continue;
+        repeat->node = retry_tasks_node(task);
+        repeat->request = shared;
+        repeat->request.targets = &task->target;
+        repeat->request.target_count = 1;
+        if (retry_cause_copy(repeat) == COMMAND_DONE && finish_request(repeat) == COMMAND_DONE)
+            parts[count++] = repeat->request;
+        else
+            print_notice("left out %s for that reason", repeat->node);
+    }
+    if (!count)
+        return print_failure(
+            "no task of that run of %s can get its inputs again; run its upstream job to start a new chain",
+            repeat->job);
+    RETURN_IF_ERROR(run_request_submit_parts(line, &repeat->session, parts, count));
+    return count == shared.target_count ? COMMAND_DONE : COMMAND_FAILED;
+}
+
 int commands_retry(const struct command_line *line)
 {
     if (command_line_has(line, "failed") || batch_ref_is_meant(line))
@@ -214,14 +273,13 @@ int commands_retry(const struct command_line *line)
     struct run_request *request = &repeat.request;
     RETURN_IF_ERROR(session_open_signing(line, session));
     RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0)));
+    RETURN_IF_ERROR(check_outcome(&repeat, command_line_has(line, "on")));
     RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat.run->job, &session->view));
     const struct definition *definition = &session->view.signed_.definition;
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
     RETURN_IF_ERROR(voter_advice_check_retry(&session->client, definition, repeat.run));
     RETURN_IF_ERROR(run_request_prepare(line, session, request));
     request->root = repeat.run->root;
-    request->context = repeat.context;
-    request->variables = repeat.variables;
     const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (!is_per_node && command_line_has(line, "on"))
         return print_usage("--on selects a task of a job with --spread all, which %s is not", repeat.job);
@@ -239,17 +297,10 @@ int commands_retry(const struct command_line *line)
         request->targets = repeat.targets;
         request->target_count = repeat.target_count;
     }
-    if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
-        return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
-                             repeat.job, RUN_REQUEST_OVERRIDE_SIZE_MAX);
-    if (request->has_arguments || request->variable_count || request->data.size) {
-        memcpy(request->user, definition->user, sizeof request->user);
-        RETURN_IF_ERROR(
-            sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
-    }
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         RETURN_IF_ERROR(warn_of_offline_nodes(&repeat));
-    if (!session->is_printing)
-        print_request(&repeat);
+    if (repeat.has_node_inputs)
+        return submit_each_node(line, &repeat);
+    RETURN_IF_ERROR(finish_request(&repeat));
     return run_request_submit(line, session, request);
 }

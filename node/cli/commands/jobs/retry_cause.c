@@ -22,6 +22,12 @@
 #include <stdio.h>
 #include <string.h>
 
+// Returns the Unix time at which the run has ended, or now while other nodes are still running it.
+static int64_t end_ms(const struct control_run *run)
+{
+    return run->status == LEDGER_OPEN ? clock_wall_ms() : run->ended_ms;
+}
+
 static void add_context(struct repeat *repeat, const char *name, const char *value)
 {
     repeat->context[repeat->request.context_count++] =
@@ -235,16 +241,17 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
 
 static int copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
 {
+    CLEANUP(buffer_deinit) struct buffer files = {0};
     for (const struct upstream_run *item = upstream->items; item < upstream->items + upstream->count;
          item++) {
         if (item->has_task_files && !item->files.size_bytes)
             return print_failure("no reachable node has the list of the files of that run of %s; `katydid "
                                  "run %s` starts a new chain",
                                  name_short_job(item->job), name_short_job(item->job));
-        buffer_add(&repeat->upstream_files, &item->files.hash, HASH_SIZE);
-        buffer_add_u64(&repeat->upstream_files, item->files.size_bytes);
+        buffer_add(&files, &item->files.hash, HASH_SIZE);
+        buffer_add_u64(&files, item->files.size_bytes);
     }
-    repeat->request.upstream_files = buffer_view(&repeat->upstream_files);
+    repeat->request.upstream_files = bytes_of(arena_text(&repeat->arena, buffer_view(&files)), files.size);
     return COMMAND_DONE;
 }
 
@@ -264,16 +271,16 @@ static int copy_upstream(struct repeat *repeat)
     const struct upstream_runs_query query = {
         &repeat->session.view.signed_.definition,
         trigger_position(&repeat->session.view.signed_.definition, run->trigger), &run->root,
-        is_given_up ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : run->ended_ms), repeat->node};
+        is_given_up ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : end_ms(run)), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
     int64_t ended_ms = 0;
     upstream_runs_find(&repeat->session.client, &query, &upstream);
     if (upstream.has_node_runs && !repeat->node && query.definition->spread == DEFINITION_SPREAD_ALL &&
-        (query.definition->input_count || query.definition->files.takes_upstream))
-        return print_failure("each node of %s has its own inputs; repeat one node at a time with "
-                             "`katydid retry %s --on NODE`",
-                             repeat->job, repeat->typed);
+        (query.definition->input_count || query.definition->files.takes_upstream)) {
+        repeat->has_node_inputs = true;
+        return COMMAND_DONE;
+    }
     if (!upstream.is_complete)
         return print_failure(
             "the upstream runs of that run of %s are not in the history of any reachable node; "
@@ -353,6 +360,10 @@ int retry_cause_copy(struct repeat *repeat)
     const struct definition_trigger *trigger = run->trigger_text[0] && run->trigger < LIMIT_TRIGGER_COUNT_MAX
                                                    ? trigger_by_number(definition, run->trigger)
                                                    : NULL;
+    repeat->request.context = repeat->context =
+        arena_alloc(&repeat->arena, RUN_REQUEST_CONTEXT_COUNT_MAX, sizeof(char *));
+    repeat->request.variables = repeat->variables =
+        arena_alloc(&repeat->arena, LIMIT_INPUT_COUNT_MAX, sizeof(char *));
     if (trigger && trigger->kind == DEFINITION_AFTER)
         return copy_upstream(repeat);
     if (trigger && trigger->kind == DEFINITION_FILE)
@@ -367,7 +378,7 @@ int retry_cause_copy(struct repeat *repeat)
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
     }
-    const struct result_query query = {run->job, MAX_OF(run->due_ms, run->ended_ms), .cause = &run->cause};
+    const struct result_query query = {run->job, MAX_OF(run->due_ms, end_ms(run)), .cause = &run->cause};
     const struct bytes record = result_fetch_field(&repeat->session.client, &query, &repeat->arena);
     struct frame_member change = {0};
     if (member_change_decode(record, &run->cause, &change))

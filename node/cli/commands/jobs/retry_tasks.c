@@ -25,18 +25,43 @@ static bool may_still_run(const struct control_run *row)
            (held && reason_number(held, "until") >= clock_wall_ms());
 }
 
+const char *retry_tasks_node(const struct control_run *task)
+{
+    return task->node[0] ? task->node : task->owner; // a task that never started has no executor
+}
+
 static int compare_nodes(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct node_id));
 }
 
+// Collects the tasks of a due time that no node has started. The history lists them as separate rows.
+static int find_unstarted_tasks(struct repeat *repeat)
+{
+    struct client *client = &repeat->session.client;
+    const struct control_run *run = repeat->run;
+    const struct control_request request = run_search_period(run->job, run->due_ms, run->due_ms);
+    client_send(client, &request);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
+        const struct control_run *row = &reply.is.run;
+        const bool has_trigger =
+            row->trigger == run->trigger && row->schedule_version == run->schedule_version;
+        if (has_trigger && control_run_is_calendar(row) && row->due_ms <= run->due_ms &&
+            run->due_ms <= row->last_due_ms)
+            task_rows_add(&repeat->tasks, row);
+    }
+    return client_has_answer(client) ? COMMAND_DONE : client_end(client);
+}
+
 int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
 {
+    if (!repeat->tasks.count && control_run_is_calendar(repeat->run))
+        RETURN_IF_ERROR(find_unstarted_tasks(repeat));
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
     const char *waiting = NULL, *left_out = NULL;
     size_t left_out_count = 0;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
-        const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
+        const char *node = retry_tasks_node(row);
         const bool is_wanted = !only || strcmp(node, only) == 0;
         if (run_target_of(&row->target) != RUN_ONE_NODE || row->status == LEDGER_OK)
             continue;
@@ -50,7 +75,7 @@ int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
         left_out_count++;
     }
     if (waiting && !repeat->target_count)
-        return print_failure("the task of %s on %s is being retried, or may still run when that node returns "
+        return print_failure("the task of %s on %s has not ended, or may still run when that node returns "
                              "or its drain ends; wait for it, or use `katydid cancel %s`",
                              repeat->job, waiting, repeat->job);
     if (only && !repeat->target_count)
@@ -127,14 +152,15 @@ int retry_tasks_keep_files(struct repeat *repeat)
         request->kept_files = repeat->run->task_count ? repeat->run->task_index : repeat->old.kept_files;
     if (!request->keeps_files || request->kept_files.size_bytes)
         return COMMAND_DONE;
-    CLEANUP(graph_deinit) struct graph graph = {0};
-    RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
-    for (size_t i = 0; i < graph.count; i++) {
-        const struct definition *taker = graph.jobs[i].definition;
+    struct graph *graph = &repeat->graph;
+    if (!graph->count)
+        RETURN_IF_ERROR(graph_load(graph, &repeat->session));
+    for (size_t i = 0; i < graph->count; i++) {
+        const struct definition *taker = graph->jobs[i].definition;
         if (taker && upstream_gives_files(taker, repeat->run->job))
             return print_failure("%s needs the files of that run, which are listed once no node of %s is "
                                  "awaited; try again then, or use `katydid run %s`",
-                                 name_short_job(graph.jobs[i].name), repeat->job, repeat->job);
+                                 name_short_job(graph->jobs[i].name), repeat->job, repeat->job);
     }
     return COMMAND_DONE;
 }
