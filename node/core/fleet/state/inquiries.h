@@ -46,10 +46,8 @@ struct inquiry {
     uint64_t return_count; // that of membership/contact_history.h when the query began
     uint32_t miss_count;   // incomplete answers in a row
     uint32_t step;         // queries that have been answered since it last rested
-    int64_t page_ms;       // wall time at which the next page of history ends, or 0 for the first
-    uint32_t page_doubling_count;
-    void *context;       // the reconciler's
-    void *detail, *list; // owned, for the kind's own use
+    void *context;         // the reconciler's
+    void *detail, *list;   // owned, for the kind's own use
 };
 
 struct inquiry_queue { // of one kind

@@ -68,7 +68,8 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
 };
 
 struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times
-    int64_t since_ms, until_ms; // what remains of the search in progress; 0 if there is none
+    int64_t since_ms, until_ms; // what remains of the search in progress; since_ms is 0 if there is none
+    uint32_t limit;             // of its pages
     int64_t next_since_ms;      // how far back the next one must go, or 0
 };
 

@@ -156,7 +156,8 @@ static enum inquiry_next_step ask_disk(struct ingest *ingest, struct inquiry *in
 {
     (void)ingest;
     *query = (struct inquiry_query){
-        {.kind = EFFECT_QUERY_OPEN, .job = inquiry->subject.job, .limit = SEARCH_COUNT_MAX}, QUERY_LOCAL};
+        {.kind = EFFECT_QUERY_OPEN, .job = inquiry->subject.job, .limit = SEARCH_COUNT_MAX},
+        .reach = QUERY_LOCAL};
     return INQUIRY_ASK;
 }
 

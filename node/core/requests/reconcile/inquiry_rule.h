@@ -17,6 +17,7 @@ enum inquiry_next_step {
 struct inquiry_query {
     struct effect_query filter; // preset to the records of the subject's run
     enum query_reach reach;     // preset to QUERY_FLEET
+    bool is_paged;              // the rows go to answer->page, unsorted (ledger/history_page.h)
 };
 
 struct inquiry_rule {
@@ -38,11 +39,6 @@ struct inquiry_rule {
 
 // Returns the filter for all tasks and rounds of a run. It borrows `job`.
 struct effect_query inquiry_of_run(const char *job, struct ledger_occurrence run);
-// Returns the filter for the next page of a job's history, newest first, up to wall time `until_ms`.
-struct effect_query inquiry_page(const struct inquiry *inquiry, const char *job, int64_t until_ms);
-// Advances past the page in `history`. Returns false, and goes back to the first page, if it was the last.
-// Pages overlap.
-bool inquiry_turn_page(struct inquiry *inquiry, struct history *history);
 // Returns false while an offline node may have started a run of the job from wall time `at_ms`. Sets
 // `*ret_doubt` if that will never be known.
 bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t at_ms,

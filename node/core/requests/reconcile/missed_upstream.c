@@ -150,7 +150,7 @@ static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry
                                      .since_ms = resend->since_ms,
                                      .until_ms = resend->until_ms,
                                      .limit = PAGE_RUN_COUNT},
-                                    QUERY_LOCAL};
+                                    .reach = QUERY_LOCAL};
     return INQUIRY_ASK;
 }
 

@@ -5,6 +5,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
+#include "node/ledger/history_page.h"
 #include "proto/base/backoff.h"
 #include "proto/base/time_units.h"
 
@@ -83,7 +84,7 @@ static void conclude(struct ingest *ingest, struct inquiry *inquiry, enum inquir
         return;
     }
     inquiry->state = INQUIRY_RESTING;
-    inquiry->page_ms = inquiry->step = inquiry->miss_count = 0;
+    inquiry->step = inquiry->miss_count = 0;
     if (next == INQUIRY_WAIT)
         inquiry_wake(
             ingest->self, inquiry,
@@ -108,7 +109,10 @@ static void ask(struct ingest *ingest, struct inquiry *inquiry)
     }
     ingest->self->inquiries.queues[inquiry->kind].asking_count++;
     inquiry->return_count = ingest->fleet->contacts.return_count;
-    query_start(ingest, query.filter, query.reach, on_answer, inquiry)->on_row = on_row;
+    struct answer *answer = query_start(ingest, query.filter, query.reach, on_answer, inquiry);
+    answer->on_row = on_row;
+    if (query.is_paged)
+        answer->page = history_page_new(query.filter.since_ms, query.filter.until_ms, query.filter.limit);
 }
 
 // Returns true if every node that is online has answered. One that has returned meanwhile was not asked.

@@ -23,6 +23,7 @@
 #include "node/core/requests/runs/run_tally.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/history_node_runs.h"
+#include "node/ledger/history_page.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/record_signer.h"
 #include "node/ledger/row_accessors.h"
@@ -364,18 +365,22 @@ const struct inquiry_rule SUMMARY_RULE = {ask, judge, .parallel_count = 1, .wait
 
 // --- runs that had no room in memory ---
 
+enum { PAGE_LIMIT_MIN = BOUND(16, 4), PAGE_LIMIT_MAX = 8192 };
+
 static enum inquiry_next_step ask_page(struct ingest *ingest, struct inquiry *inquiry,
                                        struct inquiry_query *query)
 {
     struct summaries_search *search = inquiry->detail;
     if (!summaries_has_room(ingest->self, inquiry->subject.job))
         return INQUIRY_WAIT;
-    if (!search->until_ms)
-        *search = (struct summaries_search){.since_ms = search->next_since_ms};
-    inquiry->page_ms = search->until_ms;
-    *query = (struct inquiry_query){inquiry_page(inquiry, inquiry->subject.job, ingest->self->wall_ms),
-                                    QUERY_LOCAL};
-    query->filter.since_ms = search->since_ms;
+    if (!search->since_ms)
+        *search = (struct summaries_search){search->next_since_ms, ingest->self->wall_ms, PAGE_LIMIT_MIN, 0};
+    const struct effect_query page = {.kind = EFFECT_QUERY_RUNS,
+                                      .job = inquiry->subject.job,
+                                      .since_ms = search->since_ms,
+                                      .until_ms = search->until_ms,
+                                      .limit = search->limit};
+    *query = (struct inquiry_query){page, QUERY_LOCAL, .is_paged = true};
     return search->since_ms ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 
@@ -383,13 +388,23 @@ static enum inquiry_next_step judge_page(struct ingest *ingest, struct inquiry *
                                          struct answer *answer)
 {
     struct summaries_search *search = inquiry->detail;
-    for (size_t i = 0; i < answer->history.count; i++) {
-        const struct history_item *task = &answer->history.items[i];
-        if (run_target_of(&task->key.target) != RUN_ANY_NODE && !attempts_is_provisional(task->reason))
+    const bool is_crowded = history_page_is_crowded(answer->page);
+    if (is_crowded && search->limit < PAGE_LIMIT_MAX) {
+        search->limit *= 2;
+        return INQUIRY_ASK;
+    }
+    search->until_ms = history_page_cutoff_ms(answer->page) - is_crowded;
+    const bool is_last = search->until_ms < search->since_ms;
+    struct history *rows = history_page_rows(answer->page, inquiry->subject.job);
+    history_sort(rows);
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct history_item *task = &rows->items[i];
+        if (run_target_of(&task->key.target) != RUN_ANY_NODE && !attempts_is_provisional(task->reason) &&
+            (is_last || history_latest_ms(task) > search->until_ms))
             summaries_open(ingest->self, attempts_occurrence(task->job, task->incarnation, &task->key))
                 ->round = task->root.round;
     }
-    search->until_ms = inquiry_turn_page(inquiry, &answer->history) ? inquiry->page_ms : 0;
+    search->since_ms = is_last ? 0 : search->since_ms;
     return INQUIRY_ASK;
 }
 

@@ -72,7 +72,7 @@ static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry
                                      .target = row_record_page(inquiry->step),
                                      .since_ms = MAX_OF(*since_ms, cause_earliest_ms(ingest->jobs, job)),
                                      .until_ms = ingest->self->wall_ms},
-                                    QUERY_REPLICAS};
+                                    .reach = QUERY_REPLICAS};
     return inbox_upkeep_has_open(&ingest->sources->deliveries, job) ? INQUIRY_WAIT : INQUIRY_ASK;
 }
 
