@@ -33,6 +33,32 @@ size_t message_list_encode(const struct bytes *items, size_t count, struct buffe
     return layout_write_list(out, &(struct list)LIST(items, count, 0, 0, layout_blob));
 }
 
+bool message_list_append(struct buffer *list, struct bytes item, size_t size_max)
+{
+    const uint32_t count = reader_u32(&(struct reader){.rest = buffer_view(list)});
+    if (count == MESSAGE_LIST_MAX || MAX_OF(list->size, sizeof count) + 4 + item.size > size_max)
+        return false;
+    if (!list->size)
+        buffer_add_u32(list, 0);
+    bytes_store(count + 1, list->data, sizeof count);
+    buffer_add_u32(list, (uint32_t)item.size);
+    buffer_add(list, item.data, item.size);
+    return true;
+}
+
+bool message_list_prepend(struct buffer *list, struct bytes item, size_t size_max)
+{
+    if (!message_list_append(list, item, size_max))
+        return false;
+    uint8_t *first = list->data + 4;
+    const size_t added = 4 + item.size;
+    memmove(first + added, first, list->size - 4 - added);
+    bytes_store(item.size, first, 4);
+    if (item.size)
+        memcpy(first + 4, item.data, item.size);
+    return true;
+}
+
 int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count)
 {
     struct reader reader = {.rest = body};

@@ -131,6 +131,10 @@ struct message_list { // ids or envelopes
 int message_list_decode(struct bytes body, struct arena *arena, struct message_list *ret) WARN_UNUSED;
 // Encodes as many items as fit in one message, at least one, and returns their number.
 size_t message_list_encode(const struct bytes *items, size_t count, struct buffer *out);
+// These add an item to the encoded list in `list`, which starts as an empty buffer. They return false and
+// change nothing if the list would exceed `size_max` bytes or MESSAGE_LIST_MAX items.
+bool message_list_append(struct buffer *list, struct bytes item, size_t size_max);
+bool message_list_prepend(struct buffer *list, struct bytes item, size_t size_max);
 // Decodes a list of at most MESSAGE_LIST_MAX record ids, the body of MESSAGE_WANT and MESSAGE_STORED.
 // *ret_ids points into the body.
 int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count) WARN_UNUSED;

@@ -52,8 +52,7 @@ void sync_deinit(struct sync *sync)
 struct batch {
     struct net *net;
     const struct node_id *to;
-    struct bytes items[MESSAGE_LIST_MAX];
-    size_t count, bytes;
+    struct buffer list; // owned until batch_flush()
 };
 
 static void send_repair(struct net *net, const struct node_id *to, enum message_type type,
@@ -65,21 +64,17 @@ static void send_repair(struct net *net, const struct node_id *to, enum message_
 
 static void batch_flush(struct batch *batch)
 {
-    struct buffer body = {0};
-    if (batch->count && links_unread_size(batch->net, batch->to) < SYNC_UNREAD_SIZE_MAX) {
-        message_list_encode(batch->items, batch->count, &body);
-        send_repair(batch->net, batch->to, MESSAGE_RECORDS, &body);
-        buffer_deinit(&body);
-    }
-    batch->count = batch->bytes = 0;
+    if (batch->list.size && links_unread_size(batch->net, batch->to) < SYNC_UNREAD_SIZE_MAX)
+        send_repair(batch->net, batch->to, MESSAGE_RECORDS, &batch->list);
+    buffer_deinit(&batch->list);
 }
 
 static void batch_add(struct batch *batch, struct bytes record)
 {
-    if (batch->count == MESSAGE_LIST_MAX || (batch->count && batch->bytes + record.size > SYNC_BATCH_BYTES))
-        batch_flush(batch);
-    batch->items[batch->count++] = record;
-    batch->bytes += record.size + 4;
+    if (message_list_append(&batch->list, record, SYNC_BATCH_BYTES))
+        return;
+    batch_flush(batch);
+    message_list_encode(&record, 1, &batch->list);
 }
 
 bool sync_push(struct net *net, const struct node_id *to, const struct bytes *records, size_t count)

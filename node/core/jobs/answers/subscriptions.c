@@ -1,23 +1,16 @@
 #include "node/core/jobs/answers/subscriptions.h"
 
 #include "node/core/jobs/job/jobs.h"
+#include "proto/peer/message.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define SENDER "." // placeholder that the receiver replaces with the sender's node name
 
-void subscriptions_clear(struct subscriptions *watch)
-{
-    while (watch->update_count)
-        free((void *)(uintptr_t)watch->updates[--watch->update_count].data);
-    watch->update_size = 0;
-}
-
 void subscriptions_deinit(struct subscriptions *watch)
 {
-    subscriptions_clear(watch);
-    free(watch->updates);
+    buffer_deinit(&watch->updates);
     free(watch->jobs);
     free(watch->members);
     *watch = (struct subscriptions){0};
@@ -44,7 +37,7 @@ static bool admit_update(struct subscriptions *watch, enum ledger_status status)
 {
     if (!subscriptions_are_open(watch))
         return false;
-    bool fits = watch->update_size < SUBSCRIPTIONS_SIZE_MAX &&
+    bool fits = watch->updates.size < SUBSCRIPTIONS_SIZE_MAX &&
                 subscriptions_is_within(watch->queued_count, SUBSCRIPTIONS_UPDATES_PER_S, status);
     timer_hasten(watch->timers, &watch->timer);
     watch->queued_count += fits;
@@ -54,10 +47,9 @@ static bool admit_update(struct subscriptions *watch, enum ledger_status status)
 
 static void add_update(struct subscriptions *watch, const struct control_reply *reply)
 {
-    struct buffer encoded = {0};
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     control_reply_encode(reply, &encoded);
-    *APPEND(watch->updates, watch->update_count, watch->update_capacity) = buffer_view(&encoded);
-    watch->update_size += encoded.size;
+    message_list_append(&watch->updates, buffer_view(&encoded), LIMIT_STREAM_FRAME_SIZE_MAX);
 }
 
 // Queues a run update. `at_ms` is used as the due time if the occurrence has none.

@@ -34,8 +34,7 @@ struct subscriptions_member { // a node's state as last sent to subscribers
 struct subscriptions {
     struct timer_queue *timers; // borrowed; NULL while there are no subscribers
     struct timeout timer;       // runs while there are subscribers, and sends what is due
-    struct bytes *updates;      // encoded replies; the array and its contents are owned
-    size_t update_count, update_capacity, update_size;
+    struct buffer updates;      // owned; a list of replies, the body of MESSAGE_WATCH_EVENTS, or empty
     // Updates queued, updates received and records sent in the current second, for the rate limits
     uint32_t queued_count, received_count, record_count;
     uint64_t local_drops; // local updates dropped and not reported yet
@@ -58,7 +57,6 @@ struct subscriptions {
 };
 
 void subscriptions_deinit(struct subscriptions *watch);
-void subscriptions_clear(struct subscriptions *watch); // frees the queued updates once they have been sent
 
 // Queues an update that tells subscribers about a run's result on this node. A result with status LEDGER_OPEN
 // means that the run has just started. `job` may be NULL.

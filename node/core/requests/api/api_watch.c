@@ -168,7 +168,7 @@ static bool receive(struct api *api, const struct node_id *origin, const struct 
     struct message_list updates;
     if (message_list_decode(body, &arena, &updates))
         return false;
-    if (watch_tree_expects(api, origin, via))
+    if (!via || watch_tree_expects(api, origin, via)) // this node's own updates have no `via`
         api_watch_forward(api, &updates, origin);
     return true;
 }
@@ -196,14 +196,13 @@ bool api_watch_receive_forwarded(struct api *api, const struct node_id *from, st
 static void flush_updates(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
-    CLEANUP(buffer_deinit) struct buffer body = {0};
+    const struct node_id *self = &api->self->id;
     subscriptions_report_drops(watch);
-    if (!watch->update_count)
+    if (!watch->updates.size)
         return;
-    message_list_encode(watch->updates, watch->update_count, &body);
-    (void)topics_publish(api->answers, &api->self->id, MESSAGE_WATCH_EVENTS, buffer_view(&body));
-    api_watch_forward(api, &(struct message_list){watch->updates, watch->update_count}, &api->self->id);
-    subscriptions_clear(watch);
+    (void)topics_publish(api->answers, self, MESSAGE_WATCH_EVENTS, buffer_view(&watch->updates));
+    (void)receive(api, self, NULL, buffer_view(&watch->updates));
+    buffer_clear(&watch->updates);
 }
 
 // Sends a record that a local client submitted directly to the peers that are watching this node, which is
@@ -238,7 +237,7 @@ static bool has_new_members(const struct api *api)
 static uint64_t flush_due_ms(const struct api *api)
 {
     const struct subscriptions *watch = &api->answers->watch;
-    if (watch->update_count || watch->job_count || has_new_members(api))
+    if (watch->updates.size || watch->job_count || has_new_members(api))
         return watch->flushed_ms + SUBSCRIPTIONS_FLUSH_MS;
     return watch->local_drops ? watch->flushed_ms + SUBSCRIPTIONS_DROPS_MS : UINT64_MAX;
 }

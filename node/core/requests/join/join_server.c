@@ -330,25 +330,22 @@ bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, s
 
 struct batch { // records being sent to the joining node
     struct link *link;
-    struct bytes items[MESSAGE_LIST_MAX];
-    size_t count, bytes;
+    struct buffer list; // owned until batch_send()
 };
 
 static void batch_send(struct batch *batch)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    message_list_encode(batch->items, batch->count, &body);
-    if (batch->count)
-        (void)!stream_send(&batch->link->stream, JOIN_RECORDS, buffer_view(&body));
-    batch->count = batch->bytes = 0;
+    if (batch->list.size)
+        (void)!stream_send(&batch->link->stream, JOIN_RECORDS, buffer_view(&batch->list));
+    buffer_deinit(&batch->list);
 }
 
 static void batch_add(struct batch *batch, struct bytes record)
 {
-    if (batch->count == MESSAGE_LIST_MAX || batch->bytes + record.size > BATCH_BYTES)
-        batch_send(batch);
-    batch->items[batch->count++] = record;
-    batch->bytes += record.size;
+    if (message_list_append(&batch->list, record, BATCH_BYTES))
+        return;
+    batch_send(batch);
+    message_list_encode(&record, 1, &batch->list);
 }
 
 static void add_proof(struct ingest *ingest, struct batch *batch, const struct node_id *node)

@@ -15,33 +15,19 @@
 
 enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
 
-struct proof {
-    // The records that prove the expulsion. The array is filled backwards, starting at its last element.
-    struct bytes items[MESSAGE_LIST_MAX];
-    size_t count, bytes;
-};
-
-static void add_record(struct proof *proof, struct bytes record)
-{
-    if (proof->count == MESSAGE_LIST_MAX || proof->bytes + record.size + 4 > EXPELLED_PROOF_BYTES_MAX)
-        return;
-    proof->items[MESSAGE_LIST_MAX - ++proof->count] = record;
-    proof->bytes += record.size + 4;
-}
-
 // Builds the proof of expulsion that is sent to an expelled node. Besides the expulsion records it contains
 // the newest authority log entries, because that node may not know the operator who signed them yet.
 static struct buffer build_proof(const struct core *core, const struct directory_node *node)
 {
-    struct proof proof = {0};
     struct buffer body = {0};
+    message_list_encode(NULL, 0, &body);
     for (const struct directory_record *record = node->records; record; record = record->next)
         if (record->is_expelling)
-            add_record(&proof, directory_record_bytes(record));
+            message_list_prepend(&body, directory_record_bytes(record), EXPELLED_PROOF_BYTES_MAX);
     for (size_t i = core->self.authority.entry_count; i-- > 0;)
         if (!core->self.authority.entries[i]->is_void)
-            add_record(&proof, buffer_view(&core->self.authority.entries[i]->envelope));
-    message_list_encode(proof.items + MESSAGE_LIST_MAX - proof.count, proof.count, &body);
+            message_list_prepend(&body, buffer_view(&core->self.authority.entries[i]->envelope),
+                                 EXPELLED_PROOF_BYTES_MAX);
     return body;
 }
 

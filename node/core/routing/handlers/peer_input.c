@@ -353,23 +353,6 @@ static void finish_open(struct core *core, struct link *link, const struct node_
         replication_connected(&core->ledger, &link->node);
 }
 
-enum { HELLO_RECORD_COUNT_MAX = 64 };
-
-struct hello_records { // filled backwards, from the end of `items`
-    struct bytes items[HELLO_RECORD_COUNT_MAX];
-    size_t count, size;
-};
-
-// Returns false if the record does not fit.
-static bool hello_prepend(struct hello_records *list, struct bytes record)
-{
-    if (list->count == HELLO_RECORD_COUNT_MAX || list->size + 4 + record.size > STREAM_CONFIRM_PAYLOAD_MAX)
-        return false;
-    list->size += 4 + record.size;
-    list->items[HELLO_RECORD_COUNT_MAX - ++list->count] = record;
-    return true;
-}
-
 // Builds the payload of the third handshake message: this node's id and the chain of records that proves its
 // membership (who invited whom), oldest first. If the chain is too long, its oldest records are left out, as
 // every node has them. The recovery key's latest entries come before it, for a node that a stolen root key
@@ -377,18 +360,19 @@ static bool hello_prepend(struct hello_records *list, struct bytes record)
 static struct buffer build_hello(struct core *core, const struct link *link)
 {
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
-    struct hello_records list = {.size = LINK_HELLO_HEAD_SIZE + 4};
+    const size_t room = STREAM_CONFIRM_PAYLOAD_MAX - LINK_HELLO_HEAD_SIZE;
     struct buffer records = {0}, payload = {0};
+    message_list_encode(NULL, 0, &records);
     directory_prove(&core->self.directory, &core->self.id, &proof);
     for (size_t i = proof.count; i-- > 0;)
-        if (!hello_prepend(
-                &list, directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i]))))
+        if (!message_list_prepend(
+                &records, directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i])),
+                room))
             break;
     const struct authority_log_entry *checkpoint = core->self.authority.checkpoint, *entry = checkpoint;
     while (entry && public_key_equal(&entry->signer, &checkpoint->signer) &&
-           hello_prepend(&list, buffer_view(&entry->envelope)))
+           message_list_prepend(&records, buffer_view(&entry->envelope), room))
         entry = entry->previous;
-    message_list_encode(list.items + HELLO_RECORD_COUNT_MAX - list.count, list.count, &records);
     struct link_hello caller = {.id = core->self.id, .records = buffer_view(&records)};
     link_hello_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
     link_hello_encode(&caller, &payload);

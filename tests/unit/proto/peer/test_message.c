@@ -9,6 +9,21 @@
 
 #include <cmocka.h>
 
+static void list_grows_at_both_ends_within_its_bounds(void **state)
+{
+    (void)state;
+    const struct bytes items[3] = {bytes_of_text("one"), bytes_of_text(""), bytes_of_text("three")};
+    CLEANUP(buffer_deinit) struct buffer whole = {0}, list = {0};
+    message_list_encode(items, 3, &whole);
+    assert_true(message_list_prepend(&list, items[1], whole.size));
+    assert_true(message_list_append(&list, items[2], whole.size));
+    assert_false(message_list_prepend(&list, items[0], whole.size - 1));
+    assert_true(message_list_prepend(&list, items[0], whole.size));
+    assert_true(bytes_equal(buffer_view(&list), buffer_view(&whole)));
+    for (size_t count = 3; count <= MESSAGE_LIST_MAX; count++)
+        assert_int_equal(message_list_append(&list, items[0], SIZE_MAX), count < MESSAGE_LIST_MAX);
+}
+
 static void lists_keep_their_order(void **state)
 {
     (void)state;
@@ -408,6 +423,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(unbounded_lists_of_jobs_and_nodes_are_refused),
         cmocka_unit_test(lists_keep_their_order),
+        cmocka_unit_test(list_grows_at_both_ends_within_its_bounds),
         cmocka_unit_test(oversized_count_allocates_no_memory),
         cmocka_unit_test(takeover_reply_round_trips),
         cmocka_unit_test(truncated_takeover_reply_is_rejected),

@@ -42,7 +42,7 @@ static void flood_keeps_failures_and_counts_dropped_runs(void **state)
     (void)state;
     struct counts got = {0};
     end_run(LEDGER_OK);
-    assert_int_equal(core->answers.watch.update_count, 0);
+    assert_int_equal(core->answers.watch.updates.size, 0);
     support_client_send(core, (struct control_request){.kind = CONTROL_WATCH});
     count_updates(&got);
     for (int i = 1; i <= 1000; i++) {
