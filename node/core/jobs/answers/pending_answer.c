@@ -29,7 +29,6 @@ static void answer_free(struct answer *answer)
     buffer_deinit(&answer->cause_record);
     output_chain_deinit(&answer->output);
     free(answer->unreachable);
-    buffer_deinit(&answer->targets.request);
     free(answer->targets.nodes);
     free(answer->targets.workers);
     if (answer->counter) {

@@ -22,6 +22,7 @@
 #include "proto/base/timer_heap.h"
 #include "proto/local/control_protocol.h"
 #include "proto/local/stream_activity.h"
+#include "proto/peer/message.h"
 #include "proto/peer/run_filter.h"
 #include "proto/reason/reason.h"
 #include "proto/record/health_summary.h"
@@ -119,15 +120,13 @@ struct answer_last_run {     // the last run of a per-node job as a whole, for a
     struct reason reason;
 };
 
-struct answer_targets {    // the nodes to which the current query has gone (query/query_targets.h)
-    struct buffer request; // owned; the encoded query, for further nodes
-    uint8_t type;          // its enum message_type
-    struct node_id *nodes; // owned, sorted
+struct answer_targets {         // the nodes to which the current query has gone (query/query_targets.h)
+    struct message_query query; // for further nodes
+    struct node_id *nodes;      // owned, sorted
     size_t count, capacity;
     bool may_grow;           // referrals are followed
     bool wants_all;          // a replica has referred to all nodes
     size_t informed_count;   // replicas that have not
-    char job[NAME_JOB_SIZE]; // the job that the query names, or ""
     bool spares_workers;     // the attached workers are too many to ask them all
     bool seeks_workers;      // once the peers have answered, some workers may be asked
     struct node_id *workers; // owned; those that any query of the request has chosen from many

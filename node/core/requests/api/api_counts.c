@@ -46,7 +46,6 @@ static void send_share(struct api *api, struct answer *answer, const struct shar
                                         .since_ms = answer->since_ms,
                                         .failed = answer->failed,
                                         .jobs = buffer_view(&share->jobs)};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     if (node_id_equal(&share->node, &api->self->id)) {
         answer->waiting++;
         run_counter_start(api, &share->node, &query)->local = answer->local || answer->is_own_only;
@@ -55,8 +54,7 @@ static void send_share(struct api *api, struct answer *answer, const struct shar
     const struct features *features = fleet_features(api->fleet, &share->node);
     if (answer->batches && !(features && features_has(features, FEATURES_CHUNK_TALLIES)))
         return;
-    message_query_encode(&query, &body);
-    (void)query_window_add(api->ingest, answer, &share->node, MESSAGE_QUERY_COUNTS, buffer_view(&body));
+    (void)query_window_add(api->ingest, answer, &share->node, &query);
 }
 
 static const struct table_job *next_counted(const struct api *api, const struct table_job *row)

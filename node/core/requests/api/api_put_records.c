@@ -237,7 +237,6 @@ static unsigned rate_peer(const struct api *api, const struct node_id *id)
 // any version reads its disk only after the earlier writes are durable.
 static void copy_to_peers(struct api *api, struct answer *answer, const struct bytes *records, size_t count)
 {
-    CLEANUP(buffer_deinit) struct buffer query = {0};
     struct candidate {
         const struct node_id *id;
         unsigned rating;
@@ -253,15 +252,13 @@ static void copy_to_peers(struct api *api, struct answer *answer, const struct b
         answer->is_unsynced = !answer->follow;
     }
     answer_begin_query(api->answers, answer);
-    message_query_encode(&(struct message_query){.type = MESSAGE_QUERY_CAUSE, .number = answer->query},
-                         &query);
+    const struct message_query query = {.type = MESSAGE_QUERY_CAUSE, .number = answer->query};
     const unsigned rating_min = (MAX_OF(best[0].rating, best[1].rating) + 1) / 2; // spares a slow second
     for (const struct candidate *peer = best; peer < best + COUNT_OF(best); peer++)
         if (peer->id && peer->rating >= rating_min && sync_push(api->net, peer->id, records, count) &&
             !answer->follow)
             // On another link the query would not follow the records
-            query_window_add(api->ingest, answer, peer->id, MESSAGE_QUERY_CAUSE, buffer_view(&query))
-                ->resends_left = 0;
+            query_window_add(api->ingest, answer, peer->id, &query)->resends_left = 0;
     answer->query = answer->waiting ? answer->query : 0;
 }
 

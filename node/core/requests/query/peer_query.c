@@ -269,10 +269,8 @@ void peer_query_metrics(struct ingest *ingest, struct answer *answer, const stru
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_METRICS, .wants_jobs = after != NULL};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     snprintf(message.after_job, sizeof message.after_job, "%s", after ? after : "");
-    message_query_encode(&message, &body);
-    (void)query_window_add(ingest, answer, node, MESSAGE_QUERY_METRICS, buffer_view(&body));
+    (void)query_window_add(ingest, answer, node, &message);
     query_window_advance(ingest);
 }
 

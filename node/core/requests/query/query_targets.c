@@ -136,9 +136,9 @@ static bool may_ask(const struct ingest *ingest, const struct answer *answer,
                     const struct directory_node *node)
 {
     return !node_id_equal(&node->id, &ingest->self->id) && !node->is_revoked &&
-           links_may_send(ingest->net, &node->id, (enum message_type)answer->targets.type) &&
+           links_may_send(ingest->net, &node->id, (enum message_type)answer->targets.query.type) &&
            !(node->is_worker && fleet_is_worker(ingest->fleet, &ingest->self->id)) &&
-           worker_may_be_asked(ingest->jobs, &node->id, answer->targets.type, answer->job);
+           worker_may_be_asked(ingest->jobs, &node->id, answer->targets.query.type, answer->job);
 }
 
 // Like fleet_state_of(), but a restarted node that has opened a link can answer before gossip confirms it.
@@ -165,15 +165,15 @@ static struct answer_peer *send_query(struct ingest *ingest, struct answer *answ
     if (!features || !features_has(features, FEATURES_TOPICS) ||
         fleet_is_worker(ingest->fleet, &ingest->self->id))
         topics_doubt(ingest->answers, answer);
-    return query_window_add(ingest, answer, id, targets->type, buffer_view(&targets->request));
+    return query_window_add(ingest, answer, id, &targets->query);
 }
 
 // Returns false for an attached worker that must not learn the name of the query's job.
 static bool may_know_job(const struct ingest *ingest, const struct answer *answer, const struct node_id *id)
 {
-    if (!answer->targets.job[0] || !fleet_is_attached(ingest->fleet, id))
+    if (!answer->targets.query.job[0] || !fleet_is_attached(ingest->fleet, id))
         return true;
-    const struct job *job = jobs_find(ingest->jobs, answer->targets.job);
+    const struct job *job = jobs_find(ingest->jobs, answer->targets.query.job);
     return job && job->row && jobs_runs_on(ingest->jobs, job, id);
 }
 
@@ -228,9 +228,10 @@ static void ask_executors(struct ingest *ingest, struct answer *answer, const st
 {
     for (size_t i = 0; i < history->count; i++) {
         const struct history_item *due = &history->items[i];
-        const bool may_run = due->skip == LEDGER_OPEN && history_status(due) != LEDGER_OK &&
-                             history_time_ms(due) <= ingest->self->wall_ms &&
-                             (!answer->targets.job[0] || strcmp(answer->targets.job, due->job) == 0);
+        const bool may_run =
+            due->skip == LEDGER_OPEN && history_status(due) != LEDGER_OK &&
+            history_time_ms(due) <= ingest->self->wall_ms &&
+            (!answer->targets.query.job[0] || strcmp(answer->targets.query.job, due->job) == 0);
         for (size_t k = 0; may_run && k < due->run_count; k++)
             if (due->runs[k].status == LEDGER_OPEN)
                 ask_or_count(ingest, answer, &due->runs[k].executor, unasked);
@@ -276,16 +277,14 @@ void targets_follow(struct ingest *ingest, struct answer *answer, const struct m
 static bool needs_former_replicas(const struct answer *answer)
 {
     const int64_t end_ms = answer->history_end.deleted_ms;
-    struct message_query query;
+    const struct message_query *query = &answer->targets.query;
     size_t newer = 0;
-    if (answer->counter || answer->history_end.limit != HISTORY_NOT_COPIED ||
-        message_query_decode((enum message_type)answer->targets.type, buffer_view(&answer->targets.request),
-                             &query))
+    if (answer->counter || answer->history_end.limit != HISTORY_NOT_COPIED)
         return false;
     for (size_t i = 0; i < answer->history.count; i++)
         newer += history_time_ms(&answer->history.items[i]) > end_ms;
     return answer->page ? history_page_cutoff_ms(answer->page) < end_ms
-                        : query.since_ms <= end_ms && newer < query.limit;
+                        : query->since_ms <= end_ms && newer < query->limit;
 }
 
 void targets_widen(struct ingest *ingest, struct answer *answer)
@@ -340,12 +339,12 @@ static void ask_without_referral(struct ingest *ingest, struct answer *answer, c
             continue;
         const bool is_selected = asks_selected && jobs_runs_on(ingest->jobs, job, &node->id);
         const bool is_wanted = is_metered(ingest, &node->id)
-                                   ? is_selected && answer->targets.type == MESSAGE_QUERY_STATUS
+                                   ? is_selected && answer->targets.query.type == MESSAGE_QUERY_STATUS
                                    : is_selected || is_small;
         if (is_wanted || evidence_has_returned(ingest->jobs, job, &node->id))
             (void)ask(ingest, answer, &node->id);
     }
-    if (answer->targets.type == MESSAGE_QUERY_EVENT_LOG)
+    if (answer->targets.query.type == MESSAGE_QUERY_EVENT_LOG)
         ask_writers(ingest, answer, job);
 }
 
@@ -366,8 +365,8 @@ static void ask_about_job(struct ingest *ingest, struct answer *answer, const st
     if (!answer->counter)
         ask_without_referral(ingest, answer, job);
     if (is_replica)
-        targets_refer(ingest, job->name, !answer->counter && answer->targets.type != MESSAGE_QUERY_CAUSE,
-                      referrals, &own);
+        targets_refer(ingest, job->name,
+                      !answer->counter && answer->targets.query.type != MESSAGE_QUERY_CAUSE, referrals, &own);
     own.done = is_replica;
     answer->targets.may_grow = true;
     targets_follow(ingest, answer, &own);
@@ -414,11 +413,11 @@ static bool ask_involved(struct ingest *ingest, struct answer *answer, const str
 // Only a node itself knows its queue, its event log, and what it did before it came back online.
 static void ask_fleet(struct ingest *ingest, struct answer *answer)
 {
-    const bool may_spare =
-        answer->targets.type == MESSAGE_QUERY_STATUS || answer->targets.type == MESSAGE_QUERY_RUNS;
+    const bool may_spare = answer->targets.query.type == MESSAGE_QUERY_STATUS ||
+                           answer->targets.query.type == MESSAGE_QUERY_RUNS;
     AUTO_FREE struct node_id *spared = NULL;
-    const bool is_private =
-        answer->targets.type == MESSAGE_QUERY_QUEUE || answer->targets.type == MESSAGE_QUERY_EVENT_LOG;
+    const bool is_private = answer->targets.query.type == MESSAGE_QUERY_QUEUE ||
+                            answer->targets.query.type == MESSAGE_QUERY_EVENT_LOG;
     size_t count = 0, capacity = 0, unasked_count = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         if (is_spared(ingest, answer, &node->id)) {
@@ -449,7 +448,7 @@ static void report_offline(struct ingest *ingest, struct answer *answer, const s
         if ((state != FLEET_DEAD && state != FLEET_UNHEARD) || !may_ask(ingest, answer, node) ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;
-        if ((only_count && answer->targets.type == MESSAGE_QUERY_QUEUE) ||
+        if ((only_count && answer->targets.query.type == MESSAGE_QUERY_QUEUE) ||
             may_know_more(ingest, answer->job, &node->id))
             answer_unreachable(answer, node->name);
     }
@@ -459,7 +458,7 @@ static void report_offline(struct ingest *ingest, struct answer *answer, const s
 // wait is repeated until the replicas have every task.
 static bool needs_latest_runs(const struct answer *answer)
 {
-    const uint8_t type = answer->targets.type;
+    const enum message_type type = answer->targets.query.type;
     return (type == MESSAGE_QUERY_RUNS || type == MESSAGE_QUERY_RUN || type == MESSAGE_QUERY_DUE ||
             type == MESSAGE_QUERY_CAUSE) &&
            answer->kind != CONTROL_WAIT && !answer->counter && !answer->parent;
@@ -471,15 +470,12 @@ void targets_query(struct ingest *ingest, struct answer *answer, const struct me
     const bool is_about_nodes = answer->kind == CONTROL_QUEUE || answer->kind == CONTROL_EVENT_LOG;
     const struct job *job = message->job[0] ? jobs_find(ingest->jobs, message->job) : NULL;
     struct node_id named;
-    answer->targets.type = (uint8_t)message->type;
-    memcpy(answer->targets.job, message->job, sizeof answer->targets.job);
+    answer->targets.query = *message;
     answer->targets.spares_workers =
         !only_count && worker_are_many(ingest->jobs, job && job->row ? job : NULL);
     answer->targets.seeks_workers = !only_count && !answer->node[0] && needs_latest_runs(answer);
     answer->targets.wants_all = false;
     answer->targets.informed_count = 0;
-    buffer_clear(&answer->targets.request);
-    message_query_encode(message, &answer->targets.request);
     report_offline(ingest, answer, only, only_count);
     for (size_t i = 0; i < only_count; i++)
         (void)ask_named(ingest, answer, &only[i]);

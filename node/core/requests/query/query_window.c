@@ -23,21 +23,21 @@ void query_window_send(struct ingest *ingest, struct answer_peer *peer)
 }
 
 struct answer_peer *query_window_add(struct ingest *ingest, struct answer *answer, const struct node_id *node,
-                                     uint8_t type, struct bytes request)
+                                     const struct message_query *query)
 {
     struct answers *answers = ingest->answers;
     struct answer_peer *peer = APPEND(answers->peers, answers->peer_count, answers->peer_capacity);
     *peer = (struct answer_peer){.query = answer->query,
                                  .node = *node,
-                                 .type = type,
+                                 .type = (uint8_t)query->type,
                                  .check_ms = ingest->self->now_ms,
                                  .is_queued = true,
                                  .resends_left = QUERY_RESEND_COUNT_MAX};
-    buffer_add(&peer->request, request.data, request.size);
+    message_query_encode(query, &peer->request);
     // Metrics add their nodes a few at a time, and `logs` asks the executor of one task after another, so
     // each of those nodes could pass for one of the first.
     const bool is_one_of_many =
-        type == MESSAGE_QUERY_METRICS || (!answer->follow && node_id_equal(node, &answer->executor));
+        query->type == MESSAGE_QUERY_METRICS || (!answer->follow && node_id_equal(node, &answer->executor));
     const bool is_exempt = ++answer->waiting <= QUERY_WINDOW_EXEMPT_COUNT && !is_one_of_many;
     if (is_exempt || links_is_open(ingest->net, node))
         query_window_send(ingest, peer);

@@ -9,6 +9,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
+#include "proto/peer/message.h"
 
 struct answer;
 struct answer_peer;
@@ -24,10 +25,10 @@ enum {
     QUERY_WINDOW_CHECK_MS = 500,      // how often the link of an unanswered query is checked
 };
 
-// Sends or queues the encoded query of this message type for the node, and counts it in answer->waiting. The
-// result is valid until the list of queried peers changes.
+// Sends or queues the query for the node, and counts it in answer->waiting. The result is valid until the
+// list of queried peers changes.
 struct answer_peer *query_window_add(struct ingest *ingest, struct answer *answer, const struct node_id *node,
-                                     uint8_t type, struct bytes request);
+                                     const struct message_query *query);
 void query_window_advance(struct ingest *ingest); // sends the queued queries for which there is room
 // Removes the queried peer at index `at`, and releases its link.
 void query_window_remove(struct ingest *ingest, size_t at);
