@@ -13,6 +13,7 @@
 #include "node/core/jobs/job/worker_scope.h"
 #include "node/core/requests/query/node_metrics.h"
 #include "node/core/requests/query/peer_query.h"
+#include "node/core/requests/query/query_window.h"
 #include "proto/record/transient_job.h"
 
 #include <stdio.h>
@@ -220,7 +221,10 @@ static void query_node(struct api *api, struct answer *answer, struct answer_sou
         answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     source->query_ms = UINT64_MAX;
     if (!is_self(api, &source->node)) {
-        peer_query_metrics(api->ingest, answer, &source->node, after);
+        struct message_query query = {MESSAGE_QUERY_METRICS, answer->query, .wants_jobs = after != NULL};
+        snprintf(query.after_job, sizeof query.after_job, "%s", after ? after : "");
+        (void)query_window_add(api->ingest, answer, &source->node, &query);
+        query_window_advance(api->ingest);
         return;
     }
     CLEANUP(node_metrics_page_deinit) struct message_metrics page = {0};

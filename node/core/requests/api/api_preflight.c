@@ -6,6 +6,7 @@
 #include "crdt/node_directory.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/table_sync.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/query/peer_query.h"
@@ -38,8 +39,12 @@ void api_preflight(struct api *api, uint64_t client, const struct control_reques
     size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
     struct answer *answer = answer_new(api->answers, client, request);
     answer_begin_query(api->answers, answer);
-    if (count)
-        peer_query_preflight(api->ingest, answer, job, nodes, count);
+    for (size_t i = 0; i < count; i++) // send the definition first, as gossip may be slower than the query
+        sync_send(api->net, &nodes[i], &job->spec.definition_id);
+    if (count) {
+        const struct message_query query = {MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
+        peer_query_state(api->ingest, answer, query, nodes, count);
+    }
     if (!answer->waiting)
         answer_finish_anyway(api->answers, answer);
 }

@@ -149,7 +149,8 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
     if (request->tasks)
         list_offline(api, answer, nodes, request->name_count);
     answer_begin_query(api->answers, answer);
-    peer_query_queues(api->ingest, answer, nodes, request->name_count);
+    const struct message_query query = {.type = MESSAGE_QUERY_QUEUE, .limit = answer->limit};
+    peer_query_state(api->ingest, answer, query, nodes, request->name_count);
     if (!answer->waiting)
         api_queue_done(api, answer);
 }

@@ -21,7 +21,6 @@
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/query_targets.h"
-#include "node/core/requests/query/query_window.h"
 #include "node/core/scheduling/alerts/health_check.h"
 #include "node/core/scheduling/alerts/worker_health.h"
 #include "node/core/scheduling/scheduler/queue_view.h"
@@ -234,44 +233,19 @@ void peer_query_others(struct ingest *ingest, struct answer *answer, struct effe
         answer->query = 0;
 }
 
+void peer_query_state(struct ingest *ingest, struct answer *answer, struct message_query message,
+                      const struct node_id *nodes, size_t count)
+{
+    message.number = answer->query;
+    memcpy(message.job, answer->job, sizeof message.job);
+    query_peers(ingest, answer, &message, nodes, count);
+}
+
 void peer_query_latest(struct ingest *ingest, struct answer *answer)
 {
-    struct message_query message = {
-        .number = answer->query, .type = MESSAGE_QUERY_STATUS, .failed = answer->failed};
+    const struct message_query message = {.type = MESSAGE_QUERY_STATUS, .failed = answer->failed};
     struct node_id owner;
-    memcpy(message.job, answer->job, sizeof message.job);
-    query_peers(ingest, answer, &message, &owner, find_owner(ingest, answer, &owner));
-}
-
-void peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
-                       size_t count)
-{
-    struct message_query message = {
-        .number = answer->query, .type = MESSAGE_QUERY_QUEUE, .limit = answer->limit};
-    memcpy(message.job, answer->job, sizeof message.job);
-    query_peers(ingest, answer, &message, nodes, count);
-}
-
-void peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
-                          const struct node_id *nodes, size_t count)
-{
-    struct message_query message = {
-        .number = answer->query, .type = MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
-    assert(count > 0); // an empty list would query all nodes
-    memcpy(message.job, answer->job, sizeof message.job);
-    for (size_t i = 0; i < count; i++) // send the definition first, as gossip may be slower than the query
-        sync_send(ingest->net, &nodes[i], &job->spec.definition_id);
-    query_peers(ingest, answer, &message, nodes, count);
-}
-
-void peer_query_metrics(struct ingest *ingest, struct answer *answer, const struct node_id *node,
-                        const char *after)
-{
-    struct message_query message = {
-        .number = answer->query, .type = MESSAGE_QUERY_METRICS, .wants_jobs = after != NULL};
-    snprintf(message.after_job, sizeof message.after_job, "%s", after ? after : "");
-    (void)query_window_add(ingest, answer, node, &message);
-    query_window_advance(ingest);
+    peer_query_state(ingest, answer, message, &owner, find_owner(ingest, answer, &owner));
 }
 
 bool peer_query_node(struct ingest *ingest, struct answer *answer, struct effect_query *query,

@@ -56,17 +56,9 @@ void peer_query_others(struct ingest *ingest, struct answer *answer, struct effe
 // Asks the nodes that own the jobs for the latest result of answer->job, or of all jobs if none is given. If
 // answer->failed is set, asks only for failures.
 void peer_query_latest(struct ingest *ingest, struct answer *answer);
-// Asks `nodes`, or all peers if `count` is 0, for the contents of their run queues.
-void peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
-                       size_t count);
-// Sends the job's definition to `nodes` and asks each to check whether it could run the job (a preflight
-// check).
-void peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
-                          const struct node_id *nodes, size_t count);
-
-// Requests one page of metrics (see node_metrics_page) from a node.
-void peer_query_metrics(struct ingest *ingest, struct answer *answer, const struct node_id *node,
-                        const char *after);
+// Sends a STATUS, QUEUE or PREFLIGHT query about answer->job to `nodes`, or to all peers if `count` is 0.
+void peer_query_state(struct ingest *ingest, struct answer *answer, struct message_query message,
+                      const struct node_id *nodes, size_t count);
 
 // Like peer_query_fleet(), but asks only `node`, which may be the local one, and keeps the request's lists of
 // live runs and unreachable nodes. Returns false if the node is offline or may not be asked.
