@@ -214,6 +214,8 @@ void api_window_more(struct api *api, struct answer *answer);
 // Queries a page of `limit` records from each node, from answer->since_ms to `until_ms`.
 void api_window_page(struct api *api, struct answer *answer, int64_t until_ms, uint32_t limit);
 void api_event_log(struct api *api, uint64_t client, const struct control_request *request);
+// Adds a line with a copy of `entry` to answer->lines, in order of time. Takes ownership of fields->job.
+void api_add_line(struct answer *answer, const struct answer_line *fields, const char *entry);
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry);
 void api_event_log_done(struct api *api, struct answer *answer);
 // Sends an event-log line to the client, which hides an internal one by default.

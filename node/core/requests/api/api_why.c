@@ -28,13 +28,6 @@ enum {
     ANSWER_WHY_LINE_MAX = 400, // entries of the event log; the lines about the run itself are added to them
 };
 
-static void add_line(struct answer *answer, const struct answer_line *fields, const char *entry)
-{
-    struct answer_line *line = APPEND(answer->lines, answer->line_count, answer->line_capacity);
-    *line = *fields;
-    line->what = base_copy_text(entry);
-}
-
 static struct reason outcome_entry(enum ledger_status status, const char *cause)
 {
     return reason_make(REASON_LOG_OUTCOME, ledger_status_text(status), cause);
@@ -51,7 +44,7 @@ void api_why_row(struct answer *answer, const struct event_row *row)
                                        .is_node_wide = !entry->job[0]};
     answer->is_truncated |= answer->line_count == ANSWER_WHY_LINE_MAX;
     if (!answer->is_truncated)
-        add_line(answer, &fields, entry->what);
+        api_add_line(answer, &fields, entry->what);
 }
 
 // Finds the nearest due times before and after `at_ms`. `job` may be NULL.
@@ -180,11 +173,11 @@ static void add_run_lines(struct api *api, struct answer *answer, const struct h
                                 : is_remote ? reason_make(REASON_LOG_DISPATCHED, run->attempt, executor)
                                             : reason_make(REASON_LOG_CLAIMED, run->attempt);
     if (run->claimed_ms && (!has_tasks || run->attempt == 1))
-        add_line(answer, &claimed, claim.packed);
+        api_add_line(answer, &claimed, claim.packed);
     if (run->started_ms && !has_tasks)
-        add_line(answer, &started, reason_make(REASON_LOG_RUN_STARTED, id).packed);
+        api_add_line(answer, &started, reason_make(REASON_LOG_RUN_STARTED, id).packed);
     if (run->status != LEDGER_OPEN)
-        add_line(answer, &ended, end_entry(run, id).packed);
+        api_add_line(answer, &ended, end_entry(run, id).packed);
 }
 
 // Adds a line to the output of `katydid why` that lists the queried nodes that store this run, and how many
@@ -203,7 +196,8 @@ static void add_replica_line(struct api *api, struct answer *answer, const struc
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
                                      fleet_node_name(api->fleet, &answer->history.sources[i]));
     const size_t count = history_copy_count(due);
-    add_line(answer, &now, reason_make(REASON_LOG_REPLICAS, count, MAX_OF(rank.count, count), names).packed);
+    api_add_line(answer, &now,
+                 reason_make(REASON_LOG_REPLICAS, count, MAX_OF(rank.count, count), names).packed);
 }
 
 // Adds a line about the request for a manual run to the output of `katydid why`, unless the event log
@@ -219,7 +213,7 @@ static void add_request_line(struct api *api, struct answer *answer, const struc
             reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RETRY)
             return;
     const struct answer_line line = {.at_ms = stamp_wall_ms(row->body.stamp), .node = api->self->id};
-    add_line(answer, &line, manual_runs_describe(api->self, row).packed);
+    api_add_line(answer, &line, manual_runs_describe(api->self, row).packed);
 }
 
 static void add_due_lines(struct api *api, struct answer *answer, const struct history_item *due)
@@ -232,28 +226,13 @@ static void add_due_lines(struct api *api, struct answer *answer, const struct h
     }
     const struct answer_line skipped = {.at_ms = due->at_ms, .node = due->skipped_by};
     if (due->skip != LEDGER_OPEN && due->count > 1)
-        add_line(answer, &skipped,
-                 reason_make(REASON_LOG_RANGE_OUTCOME, ledger_status_text(due->skip), due->count, due->reason)
-                     .packed);
+        api_add_line(
+            answer, &skipped,
+            reason_make(REASON_LOG_RANGE_OUTCOME, ledger_status_text(due->skip), due->count, due->reason)
+                .packed);
     else if (due->skip != LEDGER_OPEN)
-        add_line(answer, &skipped, outcome_entry(due->skip, due->reason).packed);
+        api_add_line(answer, &skipped, outcome_entry(due->skip, due->reason).packed);
     add_replica_line(api, answer, due);
-}
-
-static bool is_later(const struct answer_line *a, const struct answer_line *b)
-{
-    return a->at_ms != b->at_ms ? a->at_ms > b->at_ms : a->stamp > b->stamp;
-}
-
-static void sort_lines(struct answer *answer)
-{
-    for (size_t i = 1; i < answer->line_count; i++) {
-        struct answer_line line = answer->lines[i];
-        size_t at = i;
-        for (; at > 0 && is_later(&answer->lines[at - 1], &line); at--)
-            answer->lines[at] = answer->lines[at - 1];
-        answer->lines[at] = line;
-    }
 }
 
 static struct reason copy_of(const char *packed)
@@ -443,7 +422,6 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
 {
     struct api_row_texts texts;
     const enum ledger_status status = due ? api_run_row(api, due, &texts).status : LEDGER_OPEN;
-    sort_lines(answer);
     for (size_t i = 0; i < answer->line_count; i++) {
         const struct answer_line *line = &answer->lines[i];
         if (is_repeated(answer, i) || (line->is_node_wide && !is_involved(api, answer, due, &line->node)))

@@ -156,30 +156,35 @@ void api_event_log(struct api *api, uint64_t client, const struct control_reques
     peer_query_fleet(api->ingest, answer, &query);
 }
 
-static int by_stamp(const void *element, const void *key)
+// Never returns 0, so that lines of the same time stay in the order in which they were added.
+static int by_time(const void *element, const void *key)
 {
-    return ORDER_OF(((const struct answer_line *)element)->stamp, *(const uint64_t *)key);
+    const struct answer_line *a = element, *b = key;
+    return (a->at_ms != b->at_ms ? a->at_ms > b->at_ms : a->stamp > b->stamp) ? 1 : -1;
+}
+
+void api_add_line(struct answer *answer, const struct answer_line *fields, const char *entry)
+{
+    size_t at;
+    (void)sorted_find(SORTED(answer->lines, answer->line_count, by_time), fields, &at);
+    *SORTED_INSERT(answer->lines, answer->line_count, answer->line_capacity, at) = *fields;
+    answer->lines[at].what = base_copy_text(entry);
 }
 
 // Adds an event-log entry to the page being built, in timestamp order. Keeps the oldest `limit` entries, plus
 // one that marks the start of the next page.
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry)
 {
-    size_t at;
-    (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &entry->stamp, &at);
-    if (at > answer->limit)
-        return;
-    if (answer->line_count > answer->limit) {
+    const struct answer_line line = {.at_ms = stamp_wall_ms(entry->stamp),
+                                     .stamp = entry->stamp,
+                                     .node = entry->node,
+                                     .about = event_log_about(entry),
+                                     .job = base_copy_text(entry->job)};
+    api_add_line(answer, &line, entry->what);
+    if (answer->line_count - 1 > answer->limit) {
         free(answer->lines[--answer->line_count].what);
         free(answer->lines[answer->line_count].job);
     }
-    *SORTED_INSERT(answer->lines, answer->line_count, answer->line_capacity, at) =
-        (struct answer_line){.at_ms = stamp_wall_ms(entry->stamp),
-                             .stamp = entry->stamp,
-                             .node = entry->node,
-                             .about = event_log_about(entry),
-                             .job = base_copy_text(entry->job),
-                             .what = base_copy_text(entry->what)};
 }
 
 void api_event_log_reply(struct api *api, const struct answer *answer, const struct answer_line *line,
