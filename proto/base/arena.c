@@ -68,6 +68,16 @@ void *arena_alloc(struct arena *arena, size_t count, size_t size)
     return arena_bump(arena, MAX_OF(count * size, 1), alignof(max_align_t));
 }
 
+void *arena_keep(struct arena *arena, const void *data, size_t size)
+{
+    if (!size)
+        return NULL;
+    arena->ceiling += size + alignof(max_align_t);
+    void *copy = arena_alloc(arena, 1, size);
+    assert(copy);
+    return memcpy(copy, data, size);
+}
+
 const char *arena_text(struct arena *arena, struct bytes text)
 {
     char *copy = text.size < SIZE_MAX ? arena_bump(arena, text.size + 1, 1) : NULL;

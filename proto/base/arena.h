@@ -22,6 +22,8 @@ void arena_deinit(struct arena *arena);
 
 // Allocates zeroed memory aligned for any type. Returns NULL if the limit is reached.
 void *arena_alloc(struct arena *arena, size_t count, size_t size);
+// Returns a copy of `data`, or NULL if `size` is 0. Raises the limit as needed, so it is not for decoders.
+void *arena_keep(struct arena *arena, const void *data, size_t size);
 // Returns a NUL-terminated copy of `text`, or NULL if the limit is reached.
 const char *arena_text(struct arena *arena, struct bytes text);
 

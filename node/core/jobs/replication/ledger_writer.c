@@ -13,27 +13,11 @@
 #include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
-
-static void reset_items(struct ledger_writer *writer)
-{
-    for (size_t i = 0; i < writer->result_count; i++) {
-        free((char *)(uintptr_t)writer->results[i].reason);
-        free((uint8_t *)(uintptr_t)writer->results[i].values.data);
-        free((struct node_id *)(uintptr_t)writer->results[i].absent);
-        free((uint8_t *)(uintptr_t)writer->results[i].cause_record.data);
-        free((uint32_t *)(uintptr_t)writer->results[i].late_ms);
-        free((uint32_t *)(uintptr_t)writer->results[i].took_ms);
-    }
-    for (size_t i = 0; i < writer->skip_count; i++) {
-        free((char *)(uintptr_t)writer->skips[i].reason);
-        free((uint8_t *)(uintptr_t)writer->skips[i].cause_record.data);
-    }
-    writer->claim_count = writer->result_count = writer->skip_count = writer->cursor_count = 0;
-}
+#include <string.h>
 
 void ledger_writer_deinit(struct ledger_writer *writer)
 {
-    reset_items(writer);
+    arena_deinit(&writer->copies);
     free(writer->claims);
     free(writer->results);
     free(writer->skips);
@@ -48,8 +32,8 @@ void ledger_writer_clear(struct ledger_writer *writer)
     size_t count = writer->claim_count + writer->result_count + writer->skip_count + writer->cursor_count;
     if (count > LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_writer_deinit(writer);
-    else
-        reset_items(writer);
+    arena_deinit(&writer->copies);
+    writer->claim_count = writer->result_count = writer->skip_count = writer->cursor_count = 0;
 }
 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim)
@@ -101,17 +85,13 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
     // gone back.
     ledger->self->clock.has_future |= result->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
     *kept = *result;
-    kept->reason = base_copy_text(result->reason);
-    kept->absent = result->absent_count
-                       ? base_copy(result->absent, result->absent_count * sizeof *result->absent)
-                       : NULL;
-    kept->values.data = result->values.size ? base_copy(result->values.data, result->values.size) : NULL;
-    kept->cause_record.data =
-        result->cause_record.size ? base_copy(result->cause_record.data, result->cause_record.size) : NULL;
-    if (result->count <= 1)
-        return;
-    kept->late_ms = base_copy(result->late_ms, (result->count - 1) * sizeof *result->late_ms);
-    kept->took_ms = base_copy(result->took_ms, (result->count - 1) * sizeof *result->took_ms);
+    struct arena *copies = &ledger->writer.copies;
+    kept->reason = arena_keep(copies, result->reason, strlen(result->reason) + 1);
+    kept->absent = arena_keep(copies, result->absent, result->absent_count * sizeof *result->absent);
+    kept->values.data = arena_keep(copies, result->values.data, result->values.size);
+    kept->cause_record.data = arena_keep(copies, result->cause_record.data, result->cause_record.size);
+    kept->late_ms = arena_keep(copies, result->late_ms, (result->count - 1) * sizeof *result->late_ms);
+    kept->took_ms = arena_keep(copies, result->took_ms, (result->count - 1) * sizeof *result->took_ms);
 }
 
 void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip)
@@ -120,9 +100,9 @@ void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *s
     struct ledger_skip *kept =
         APPEND(ledger->writer.skips, ledger->writer.skip_count, ledger->writer.skip_capacity);
     *kept = *skip;
-    kept->reason = base_copy_text(skip->reason);
-    kept->cause_record.data =
-        skip->cause_record.size ? base_copy(skip->cause_record.data, skip->cause_record.size) : NULL;
+    struct arena *copies = &ledger->writer.copies;
+    kept->reason = arena_keep(copies, skip->reason, strlen(skip->reason) + 1);
+    kept->cause_record.data = arena_keep(copies, skip->cause_record.data, skip->cause_record.size);
 }
 
 void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)

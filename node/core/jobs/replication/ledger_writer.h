@@ -7,6 +7,8 @@
 #ifndef NODE_CORE_JOBS_REPLICATION_LEDGER_WRITER_H
 #define NODE_CORE_JOBS_REPLICATION_LEDGER_WRITER_H
 
+#include "proto/base/arena.h"
+
 #include <stddef.h>
 
 struct job;
@@ -17,12 +19,13 @@ struct node_id;
 struct ledger_writer {
     struct ledger_claim *claims; // owned
     size_t claim_count, claim_capacity;
-    struct ledger_result *results; // owned, including each item's reason and time arrays
+    struct ledger_result *results; // owned
     size_t result_count, result_capacity;
-    struct ledger_skip *skips; // owned, including each item's reason
+    struct ledger_skip *skips; // owned
     size_t skip_count, skip_capacity;
     struct ledger_cursor *cursors; // owned
     size_t cursor_count, cursor_capacity;
+    struct arena copies; // all that the results and skip records point to
 };
 
 void ledger_writer_deinit(struct ledger_writer *writer);
