@@ -120,7 +120,7 @@ static void offer_to_replicas(struct runs *runs, const struct batch *batch, cons
 }
 
 // Passes the batch's results and skip records to the jobs that depend on these jobs, and to the outcomes
-// per node.
+// per node, and tells the subscribers.
 static void notify_downstream(struct runs *runs, const struct batch *batch, const struct hash *id,
                               struct bytes envelope)
 {
@@ -128,6 +128,8 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
         run_record_on_row(runs->jobs, &row);
+        if (row_occurrence(&row))
+            topics_run_changed(runs->answers, row_occurrence(&row));
     }
     if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_SKIP)
         return;
@@ -338,12 +340,6 @@ void ledger_flush(struct runs *runs)
         runs_results_written(runs, ticket);
         runs->batch_ms = runs->self->now_ms + LEDGER_FLUSH_BATCH_MS;
     }
-    for (size_t i = 0; i < writer->claim_count; i++)
-        topics_run_changed(runs->answers, &writer->claims[i].occurrence);
-    for (size_t i = 0; i < writer->result_count; i++)
-        topics_run_changed(runs->answers, &writer->results[i].occurrence);
-    for (size_t i = 0; i < writer->skip_count; i++)
-        topics_run_changed(runs->answers, &writer->skips[i].occurrence);
     ledger_writer_clear(writer);
     timer_stop(&runs->self->timers, &runs->batch_timer);
 }
