@@ -68,35 +68,27 @@ static void compare_zone_data(const struct api *api, struct problem_list *found)
     }
 }
 
-static int compare_name(const void *left, const void *right)
-{
-    const struct directory_node *const *a = left, *const *b = right;
-    return strcmp((*a)->name, (*b)->name);
-}
-
 // Reports online nodes that have the same name. A job that selects a node by that name could run on either
 // one.
 static void compare_names(const struct api *api, struct problem_list *found)
 {
-    const struct directory_node **nodes = NULL;
-    size_t count = 0, capacity = 0;
+    const struct directory *directory = &api->self->directory;
     char id[2 * NODE_ID_SIZE + 1];
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        if (fleet_is_counted(api->fleet, &node->id))
-            *APPEND(nodes, count, capacity) = node;
-    if (count)
-        qsort(nodes, count, sizeof(const struct directory_node *), compare_name);
-    for (size_t i = 1; i < count; i++) {
-        if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));) {
+        if (!fleet_is_counted(api->fleet, &node->id))
             continue;
-        const struct directory_node *loser = nodes[nodes[i - 1]->has_lost_name ? i - 1 : i];
+        const struct directory_node *next = directory_next_named(directory, node->name, node);
+        while (next && !fleet_is_counted(api->fleet, &next->id))
+            next = directory_next_named(directory, node->name, next);
+        if (!next)
+            continue;
+        const struct directory_node *loser = node->has_lost_name ? node : next;
         hex_encode(loser->id.b, NODE_ID_SIZE, id);
         id[8] = 0;
         if (!loser->has_restricted_invite)
             problem_add(found, problem_about(CONTROL_OF_NODE, loser->name),
                         reason_make(REASON_FINDING_DUPLICATE_NAME, loser->name, id));
     }
-    free(nodes);
 }
 
 static int compare_use(const void *left, const void *right)
@@ -290,6 +282,10 @@ static void find_degraded(const struct api *api, struct problem_list *found)
         if (is_live_peer && degradation_of(node))
             problem_add(found, problem_about_node(api, &node->id),
                         reason_make(degradation_of(node), fleet_node_name(api->fleet, &node->id)));
+        if (stall_of(api->fleet, &node->id) && members_is_live(node))
+            problem_add(found, problem_about_node(api, &node->id),
+                        reason_make(REASON_FINDING_NODE_STALLED, fleet_node_name(api->fleet, &node->id),
+                                    stall_explain(stall_of(api->fleet, &node->id)).packed));
     }
 }
 
@@ -304,18 +300,6 @@ static void find_data_problems(const struct api *api, struct problem_list *found
             if (finding.packed[0])
                 problem_add(found, problem_about_node(api, &members->all[i]->id), finding);
         }
-}
-
-static void find_stalled(const struct api *api, struct problem_list *found)
-{
-    const struct members *members = gossip_members(api->fleet->gossip);
-    for (size_t i = 0; i < members->all_count; i++) {
-        const struct node_id *id = &members->all[i]->id;
-        if (stall_of(api->fleet, id) && members_is_live(members->all[i]))
-            problem_add(found, problem_about_node(api, id),
-                        reason_make(REASON_FINDING_NODE_STALLED, fleet_node_name(api->fleet, id),
-                                    stall_explain(stall_of(api->fleet, id)).packed));
-    }
 }
 
 // Reports nodes that are online but have not answered our request to take over a job in time.
@@ -655,7 +639,6 @@ void problems_find(const struct api *api, const struct answer *status, struct pr
     find_dead(api, &found);
     find_unanswered(api, status->asked_ms, &found);
     find_degraded(api, &found);
-    find_stalled(api, &found);
     find_silent(api, &found);
     find_ignored(api, &found);
     find_old_peer(api, &found);
