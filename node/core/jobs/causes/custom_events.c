@@ -55,13 +55,10 @@ static bool is_too_many_for_old_nodes(const struct trigger_sources *sources, str
     }
     if (own_count < EVENT_SET_SIGNER_COUNT_MAX && count < LIMIT_EVENT_COUNT_MAX)
         return false;
-    for (const struct directory_node *node = NULL;
-         (node = directory_next(&sources->self->directory, node));) {
-        const struct features *features = fleet_features(sources->fleet, &node->id);
-        if (features && !features_has(features, FEATURES_FAIR_SHARES) &&
+    for (const struct directory_node *node = NULL; (node = directory_next(&sources->self->directory, node));)
+        if (fleet_lacks_feature(sources->fleet, &node->id, FEATURES_FAIR_SHARES) &&
             fleet_is_counted(sources->fleet, &node->id))
             return true;
-    }
     return false;
 }
 

@@ -186,11 +186,9 @@ static bool is_run_of(const struct job *job, const struct attempts_row *due, uin
 // Returns true if an online node of the job lacks the feature.
 static bool has_node_without(const struct jobs *jobs, const struct job *job, const char *feature)
 {
-    for (const struct directory_node *node = NULL; (node = jobs_next_node(jobs, job, node));) {
-        const struct features *features = fleet_features(jobs->fleet, &node->id);
-        if (features && !features_has(features, feature) && fleet_is_counted(jobs->fleet, &node->id))
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(jobs, job, node));)
+        if (fleet_lacks_feature(jobs->fleet, &node->id, feature) && fleet_is_counted(jobs->fleet, &node->id))
             return true;
-    }
     return false;
 }
 

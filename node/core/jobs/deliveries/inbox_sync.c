@@ -124,9 +124,8 @@ static void consider(const struct choice *choice, const struct directory_node *n
 {
     struct inbox_sync *sync = &choice->inbox->sync;
     const struct jobs *jobs = choice->inbox->deliveries->jobs;
-    const struct features *features = fleet_features(jobs->fleet, &node->id);
     const bool is_online = fleet_can_store(jobs->fleet, &node->id),
-               is_old = features && !features_has(features, FEATURES_DELIVERIES);
+               is_old = fleet_lacks_feature(jobs->fleet, &node->id, FEATURES_DELIVERIES);
     const bool is_bound = (choice->job->spec.is_per_node || choice->definition->node[0]) &&
                           jobs_reaches(&choice->reach, node) &&
                           fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT;

@@ -128,11 +128,6 @@ static struct reason explain_node(const struct explainer *state, const struct di
     return reason_make(REASON_NODE_UNAVAILABLE, node->name);
 }
 
-static bool is_member(const struct jobs *jobs, const struct directory_node *node)
-{
-    return !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT;
-}
-
 static void add_guess(struct explainer *state, const struct typo *typo)
 {
     if (typo->meant[0])
@@ -150,7 +145,7 @@ static void explain_name(struct explainer *state)
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
         if (is_named(state, node))
             return;
-        if (is_member(jobs, node) && count++ < EXPLAIN_GUESS_MAX)
+        if (fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT && count++ < EXPLAIN_GUESS_MAX)
             typo_offer(&typo, node->name);
     }
     add_guess(state, &typo);
@@ -166,7 +161,7 @@ static bool explain_label(struct explainer *state, const struct label *wanted)
     size_t count = 0;
     snprintf(typed, sizeof typed, "%s=%s", wanted->key, wanted->value);
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
-        if (!is_member(jobs, node))
+        if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT)
             continue;
         if (!find_missing(node, &(struct labels){wanted, 1}))
             return false;
@@ -199,7 +194,7 @@ struct reason owner_explain(const struct jobs *jobs, const struct job *job)
              (node = definition->node[0]
                          ? directory_next_named(&jobs->self->directory, definition->node, node)
                          : directory_next(&jobs->self->directory, node));) {
-            if (!is_member(jobs, node))
+            if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT)
                 continue;
             is_found = true;
             if (matching == !find_missing(node, &definition->where))

@@ -285,8 +285,7 @@ int64_t inbox_upkeep_find_problem(const struct deliveries *deliveries, const str
     if (!inbox || !inbox->held.count)
         return 0;
     const struct node_id *owner = &job->ownership.promised.node;
-    const struct features *features = fleet_features(deliveries->jobs->fleet, owner);
-    if (features && !features_has(features, FEATURES_DELIVERIES)) {
+    if (fleet_lacks_feature(deliveries->jobs->fleet, owner, FEATURES_DELIVERIES)) {
         *ret_problem =
             reason_make(REASON_DELIVERIES_OWNER_TOO_OLD, fleet_node_name(deliveries->jobs->fleet, owner));
         return stamp_wall_ms(job->spec.since);
