@@ -59,7 +59,6 @@ struct answer_list {            // filter and progress of a job listing (api/api
     char search[NAME_JOB_SIZE]; // search text, in upper case
     char after[NAME_JOB_SIZE];
     char last[NAME_JOB_SIZE]; // name of the last job examined
-    bool omits_later_rounds;
     bool failed, conflicts, paused, graph;
     struct node_id *owners; // owned; owners to filter by, or empty for any owner
     size_t owner_count;

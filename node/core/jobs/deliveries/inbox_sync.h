@@ -13,8 +13,6 @@
 
 #include "node/core/jobs/deliveries/inbox.h"
 
-struct directory_node;
-
 void inbox_sync_deinit(struct inbox_sync *sync);
 
 // Sends the offers and requests that are due.

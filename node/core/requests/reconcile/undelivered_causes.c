@@ -81,7 +81,7 @@ static void report_expired(struct ingest *ingest, int64_t since_ms, int64_t unti
          (row = table_next_expiring(&self->table, since_ms, until_ms, row));) {
         char name[NAME_JOB_SIZE];
         const struct run_request *request = &row->body;
-        recovery_request_job(request, name);
+        name_join_job(request->namespace_name, request->name, name);
         const struct job *job = jobs_find(ingest->jobs, name);
         if (request->action == RUN_REQUEST_RUN && inquiry_may_be_undelivered(ingest, request->stamp) &&
             !(job && job->row && is_local(ingest, job, request)))

@@ -155,7 +155,7 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
     const struct ingest *ingest = pass->ingest;
     const struct run_request *request = &row->body;
     char name[NAME_JOB_SIZE];
-    recovery_request_job(request, name);
+    name_join_job(request->namespace_name, request->name, name);
     const struct job *job = jobs_find_incarnation(ingest->jobs, name, request->incarnation);
     const bool is_stranded = row->record->expires_ms <= ingest->self->wall_ms;
     if (is_stranded)

@@ -40,11 +40,6 @@
 
 enum { REBOOT_MS = 10 * 60 * 1000 };
 
-void recovery_request_job(const struct run_request *request, char name[NAME_JOB_SIZE])
-{
-    name_join_job(request->namespace_name, request->name, name);
-}
-
 bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request)
 {
     return !request->target_count ||

@@ -27,8 +27,6 @@ bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struc
 // ended.
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 
-void recovery_request_job(const struct run_request *request,
-                          char name[NAME_JOB_SIZE]); // writes "namespace/name"
 // Returns true if the run request names this node as a target, or names no target nodes at all.
 bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request);
 

@@ -208,7 +208,7 @@ void manual_runs_record_deleted(struct schedule *schedule, const struct table_ru
     struct ledger_occurrence run = {.incarnation = row->body.incarnation,
                                     .trigger = OCCURRENCE_RUN_REQUEST,
                                     .cause = row->record->id.hash};
-    recovery_request_job(&row->body, run.job);
+    name_join_job(row->body.namespace_name, row->body.name, run.job);
     const struct table_job *job = jobs_row(schedule->jobs, run.job);
     const int64_t at_ms = stamp_wall_ms(row->body.stamp);
     const struct inquiry_cause cause = {.at_ms = at_ms,
@@ -294,7 +294,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
 {
     const struct run_request *request = &row->body;
     char name[NAME_JOB_SIZE];
-    recovery_request_job(request, name);
+    name_join_job(request->namespace_name, request->name, name);
     struct job *job = jobs_find(schedule->jobs, name);
     if (job && request->tasks.kind)
         task_changes_apply(schedule, job);
