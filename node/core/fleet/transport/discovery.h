@@ -26,6 +26,7 @@
 #include "node/core/fleet/state/timer_queue.h"
 #include "proto/base/address.h"
 #include "proto/base/limits.h"
+#include "proto/base/rate_limiter.h"
 #include "proto/transport/beacon.h"
 
 struct net;
@@ -57,9 +58,7 @@ struct discovery {
     size_t next_address;  // round-robin counter over former peer addresses
     struct address wanted[LIMIT_ADDRESS_COUNT_MAX]; // peer addresses supplied by the operator
     size_t wanted_count;
-    uint64_t answered_ms;
-    unsigned answered_count;      // beacons answered in the second that started at answered_ms
-    uint64_t called_back_ms;      // time of the last beacon to an unknown node, or 0 if none
+    struct rate_limiter answers, call_backs; // to all beacons, and to those of unknown nodes
     uint64_t ask_ms, ask_wait_ms; // earliest time to ask for a proof after one has failed, and the backoff
     struct address unproven;      // where that was, or zero
 };

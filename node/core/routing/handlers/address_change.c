@@ -28,11 +28,10 @@ static bool needs_reply(const struct core *core, const struct beacon *beacon, co
 // rate-limited.
 static void call_back(struct core *core, const struct address *from)
 {
-    struct discovery *discovery = &core->net.discovery;
-    if (discovery->called_back_ms && core->self.now_ms - discovery->called_back_ms < DISCOVERY_CALL_BACK_MS)
-        return;
-    discovery->called_back_ms = core->self.now_ms;
-    discovery_beacon(&core->net, from);
+    const uint64_t cost_us = DISCOVERY_CALL_BACK_MS * UINT64_C(1000);
+    if (rate_limiter_consume(&core->net.discovery.call_backs, core->self.now_ms,
+                             (struct rate){cost_us, cost_us}))
+        discovery_beacon(&core->net, from);
 }
 
 void discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet)
@@ -43,15 +42,11 @@ void discovery_on_beacon(struct core *core, const struct address *from, struct b
         core->self.rejected++;
         return;
     }
-    if (core->self.now_ms - discovery->answered_ms >= 1000) {
-        discovery->answered_ms = core->self.now_ms;
-        discovery->answered_count = 0;
-    }
+    const struct rate rate = {.cost_us = 1000000 / DISCOVERY_ANSWER_COUNT_MAX, .burst_us = 1000000};
     bool is_own = node_id_equal(&beacon.sender, &core->self.id);
     if ((!is_own && !needs_reply(core, &beacon, from)) ||
-        discovery->answered_count == DISCOVERY_ANSWER_COUNT_MAX)
+        !rate_limiter_consume(&discovery->answers, core->self.now_ms, rate))
         return;
-    discovery->answered_count++;
     if (is_own && address_is_among(from, core->self.addresses, core->self.address_count))
         return;
     if (is_own)
