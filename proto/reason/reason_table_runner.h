@@ -267,6 +267,9 @@
     ROW(STREAM_EXITS, OTHER, "the stream command keeps ending ({cause:reason})[: {stderr}]") \
     ROW(STREAM_NOT_STARTED, OTHER, "cannot start the stream command: {cause:reason}") \
     ROW(STREAM_WAITS_FOR_FILES, OTHER, "the stream command is waiting for its files[ (last error: {cause:reason})]") \
+    ROW(STREAM_MASKING_SLOW, OTHER, \
+        "reading the stream was paused, because its key has used up its share of time for masking secrets|; print less, " \
+        "or give the job fewer secrets") \
     ROW(STREAM_TOO_MANY, OTHER, "this node already has {count:number} stream commands") \
     ROW(STREAM_FULL, OTHER, \
         "the stream command is blocked, because it prints lines faster than the job runs|; filter its output, " \

@@ -10,6 +10,7 @@
 
 enum {
     WARNING_MS = 15 * 60 * 1000, // how long an overlong line stays in the status; alerts wait 10 minutes
+    PAUSE_SHOWN_MS = 60 * 1000,  // the same for a pause, so that only lasting ones cause an alert
     DROP_PERIOD_MS = 10 * 1000,  // between two records of dropped lines
     FILES_WAIT_MS = 10 * 1000,   // a shorter download is not reported
 };
@@ -48,6 +49,8 @@ static struct bytes mask_line(const struct streams_item *item, struct bytes line
             continue;
         other->repaid_ns = MAX_OF(other->repaid_ns, now_ns) + cost_ns;
         other->command.is_reader_full |= must_wait(other);
+        if (other->repaid_ns > now_ns + MASKING_CREDIT_NS)
+            other->pause_shown_ms = clock_now_ms() + PAUSE_SHOWN_MS;
     }
     return line;
 }
@@ -274,6 +277,8 @@ static struct reason find_problem(const struct streams_item *item, uint64_t now_
         reason_append(&reason, item->obstacle);
     else if (now_ms < item->too_long_until_ms)
         reason = reason_make(REASON_STREAM_LINES_TOO_LONG, STREAM_COMMAND_LINE_SIZE_MAX, 0);
+    else if (now_ms < item->pause_shown_ms)
+        reason = reason_make(REASON_STREAM_MASKING_SLOW);
     return reason;
 }
 

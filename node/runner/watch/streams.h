@@ -38,7 +38,8 @@ struct streams_item { // the stream of one job, which `window` names
     struct masker *masker;   // owned; for the lines of the latest command, or NULL if it has no secrets
     struct buffer inherited; // owned; lines from a runner of version 1.0, each with its newline
     struct streams_files_wait files_wait;
-    uint64_t repaid_ns; // CLOCK_BOOTTIME at which the key has earned the time that masking has taken
+    uint64_t repaid_ns;      // CLOCK_BOOTTIME at which the key has earned the time that masking has taken
+    uint64_t pause_shown_ms; // monotonic time until which a pause for that stays in the status
 
     struct hash drop_token; // identifies the record of dropped lines that is being written, or zero
     char drop_reason[FRAME_REASON_SIZE];

@@ -45,6 +45,15 @@ class Streams(fleet_case.FleetCase):
     def wait_missed(self, job):
         return fleet.wait_until(lambda: self.node.ended(job, "missed"), 30, f"{job} has a missed row")[0]["reason_clauses"][0]
 
+    def test_a_pause_for_masking_is_reported(self):
+        names = [f"S{i}" for i in range(8)]
+        for name in names:
+            self.node.run("secret", "set", name, stdin="\n".join(f"'<\\ {i:x}" for i in range(1000)))
+        job = f"node: one, stream: 'echo line; sleep 999', secrets: [{', '.join(names)}], run: ['true']"
+        self.node.run("apply", "-", *fleet.USER, stdin="katydid: 1\njobs:\n" + "".join(f"  j{i}: {{{job}}}\n" for i in range(24)))
+        self.wait_problem("j0", "stream_masking_slow")
+        self.assertIn("time for masking", self.node.log_text())
+
     def test_waiting_lines_survive_restarts_edits_and_a_pause(self):
         node, wait = self.node, f"until [ -e {self.gate} ]; do sleep 0.1; done"
         node.run("secret", "set", "WORD", stdin="correct-horse")
