@@ -493,6 +493,9 @@ static int check_submission(const struct table *table, const struct arrival *arr
     uint64_t incarnation = job ? job->incarnation : 0,
              version = job && job->active ? job->active->version : 0;
     if (fields->kind == TABLE_RECORD_DEFINITION || fields->kind == TABLE_RECORD_SECRET) {
+        if (!table_shares_admit_triggers(&table->shares, arrival->log, &arrival->envelope.signer,
+                                         table_record_weigh(fields), job ? job->active : NULL))
+            return TABLE_TOO_MANY_TRIGGERS;
         // A job without a further version number is edited by starting its next incarnation.
         if (version >= INT64_MAX - 1 && fields->incarnation == incarnation + 2)
             return table_job_is_paused(job, wall_ms) ? TABLE_WOULD_RESUME : 0;

@@ -86,6 +86,7 @@ enum {
     TABLE_WOULD_RESUME,    // the edit starts a new incarnation, which would end the job's pauses
     TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that no resume has ended
     TABLE_PAUSED_TOO_OFTEN,
+    TABLE_TOO_MANY_TRIGGERS,
     TABLE_TOO_MANY_JOBS,
     TABLE_TOO_MANY_REQUESTS,
 };

@@ -51,3 +51,11 @@ bool scope_is_unrestricted(const struct scope *scope)
            scope_has_action(scope, SCOPE_PAUSE) && scope_has_action(scope, SCOPE_TRIGGER) &&
            scope_has_action(scope, SCOPE_INVITE);
 }
+
+uint32_t scope_trigger_limit(const struct scope *scope)
+{
+    enum { DEFAULT_COUNT = 1000 };
+    if (!scope_limits_jobs(scope))
+        return 0;
+    return scope->triggers ? scope->triggers : DEFAULT_COUNT;
+}

@@ -28,5 +28,7 @@ bool scope_limits_jobs(const struct scope *scope);
 // Returns true if the scope has every action and no limits. Only such a key may sign node
 // records, because a node's labels and name decide where everybody's jobs run.
 bool scope_is_unrestricted(const struct scope *scope);
+// Returns the key's share of the scheduler (table_shares.h), or 0 if its jobs have no limits.
+uint32_t scope_trigger_limit(const struct scope *scope);
 
 #endif

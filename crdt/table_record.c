@@ -221,6 +221,22 @@ static uint16_t count_wildcard_bytes(const struct definition *definition)
     return (uint16_t)bytes;
 }
 
+uint32_t table_record_weigh(const struct table_record_fields *fields)
+{
+    enum { PATTERN_WEIGHT = 32 }; // about the root of the default share, as n such jobs can have n * n links
+    const struct definition *definition = &fields->body.definition;
+    uint32_t weight = 0;
+    if (fields->kind != TABLE_RECORD_DEFINITION)
+        return 0;
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        weight += !trigger->job_count;
+        for (size_t k = 0; k < trigger->job_count; k++)
+            weight += strpbrk(trigger->jobs[k], "*?") ? PATTERN_WEIGHT : 1;
+    }
+    return weight ? weight * MAX_OF(definition->fanout.count, 1U) : !transient_is_job(definition->name);
+}
+
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
                                       struct bytes envelope)
 {
@@ -236,6 +252,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     record->until_ms = fields->until_ms;
     record->expires_ms = fields->expires_ms;
     record->kind = (uint8_t)fields->kind;
+    record->trigger_weight = table_record_weigh(fields);
     record->size = (uint32_t)envelope.size;
     memcpy(record->envelope, envelope.data, envelope.size);
     if (fields->kind == TABLE_RECORD_DEFINITION)

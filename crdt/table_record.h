@@ -44,6 +44,7 @@ struct table_record {
     uint32_t lift_count;
     uint32_t size;           // size of `envelope` in bytes
     struct secret_page page; // of a secret
+    uint32_t trigger_weight; // see table_record_weigh()
     uint16_t wildcard_bytes; // in the name patterns of a definition, each from its first wildcard on
     uint8_t kind;            // enum table_record_kind
     uint8_t permission;      // enum permission, as of the last check against the authority log
@@ -89,6 +90,8 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
                       struct table_record_fields *ret_fields) WARN_UNUSED;
 // Returns the permissions that the record's signer needs. The result points into `fields`.
 struct permission_request table_record_request(const struct table_record_fields *fields);
+// Returns how many triggers the record counts as (table_shares.h); 0 unless it is a definition.
+uint32_t table_record_weigh(const struct table_record_fields *fields);
 
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
                                       struct bytes envelope);

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
-enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096 };
+#include "crdt/scope_match.h"
+
+enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, BURST_S = 2 };
 
 struct charge {
     struct tree_node by_owner; // must be the first member
@@ -41,6 +43,8 @@ void table_shares_clear(struct table_shares *shares)
     share_deinit(&shares->live);
     share_deinit(&shares->in_use);
     share_deinit(&shares->superseded);
+    share_deinit(&shares->triggers);
+    share_deinit(&shares->recent_runs);
 }
 
 // name_glob() compares each byte from a wildcard on with at most each byte of a name. Charging for those
@@ -60,6 +64,9 @@ static void insert(struct table_shares *shares, struct charge *charge)
                  (struct share_amount){1, record->size});
     if (charge->is_live && !record->is_obsolete)
         share_charge(&shares->in_use, &charge->owner, use_of(record));
+    if (charge->is_live && record->trigger_weight)
+        share_charge(&shares->triggers, &charge->owner,
+                     (struct share_amount){.count = record->trigger_weight});
 }
 
 static struct charge *extract(struct table_shares *shares, struct table_record *record)
@@ -71,6 +78,9 @@ static struct charge *extract(struct table_shares *shares, struct table_record *
                   (struct share_amount){1, record->size});
     if (key.is_live && !record->is_obsolete)
         share_release(&shares->in_use, &key.owner.id, use_of(record));
+    if (key.is_live && record->trigger_weight)
+        share_release(&shares->triggers, &key.owner.id,
+                      (struct share_amount){.count = record->trigger_weight});
     return tree_remove(&shares->charged, &key);
 }
 
@@ -146,4 +156,45 @@ bool table_shares_admit(const struct table_shares *shares, const struct node_id 
         fields->kind == TABLE_RECORD_PAUSE || fields->kind == TABLE_RECORD_RESUME || fields->is_cancel ? 2
                                                                                                        : 1;
     return fields->kind == TABLE_RECORD_DELETE || !holds_budgets(shares, key, factor);
+}
+
+// --- the share of the scheduler ---
+
+static uint64_t limit_of(const struct authority_log *log, const struct node_id *key)
+{
+    return authority_log_find_operator(log, key) ? scope_trigger_limit(permission_find_scope(log, key)) : 0;
+}
+
+bool table_shares_admit_triggers(const struct table_shares *shares, const struct authority_log *log,
+                                 const struct node_id *key, uint32_t weight,
+                                 const struct table_record *replaced)
+{
+    const struct node_id author = replaced ? table_record_signer(replaced) : (struct node_id){{0}};
+    const uint64_t freed = replaced && node_id_equal(&author, key) ? replaced->trigger_weight : 0;
+    const uint64_t limit = limit_of(log, key);
+    return !limit || weight <= freed || share_used(&shares->triggers, key).count + weight - freed <= limit;
+}
+
+void table_shares_add_runs(struct table_shares *shares, const struct authority_log *log,
+                           const struct node_id *key, uint64_t count)
+{
+    if (limit_of(log, key))
+        share_charge(&shares->recent_runs, &(struct share_owner){*key, SHARE_RESTRICTED},
+                     (struct share_amount){.count = count});
+}
+
+bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
+                            const struct node_id *key)
+{
+    const struct share_amount used = share_used(&shares->recent_runs, key);
+    return used.count && share_reaches(used, (struct share_amount){.count = BURST_S * limit_of(log, key)});
+}
+
+void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log)
+{
+    for (size_t i = shares->recent_runs.count; i-- > 0;) {
+        const struct share_account account = shares->recent_runs.items[i];
+        const uint64_t count = MIN_OF(account.used.count, limit_of(log, &account.owner.id));
+        share_release(&shares->recent_runs, &account.owner.id, (struct share_amount){.count = count});
+    }
 }

@@ -6,6 +6,10 @@
 //
 // A run request is obsolete once its job is deleted. It stays live until it expires, so that its run can be
 // accounted for, and a key has one further budget for such requests.
+//
+// A key whose jobs have limits also has a share of the scheduler, which is one number of its grant. Its jobs
+// may have that many triggers, and it may make that many runs due per second on each node. The first bounds
+// the work for one cause; the second how fast causes follow each other, also where no command runs.
 #ifndef CRDT_TABLE_SHARES_H
 #define CRDT_TABLE_SHARES_H
 
@@ -15,6 +19,8 @@
 struct table_shares {
     struct share_accounts live, superseded;
     struct share_accounts in_use;        // `live` without the obsolete run requests
+    struct share_accounts triggers;      // the weights of the live definitions
+    struct share_accounts recent_runs;   // a leaky bucket for each key
     struct tree charged;                 // each owner's records, in the order in which it would lose them
     struct share_amount budget, ceiling; // constant, except in tests
 };
@@ -36,5 +42,19 @@ bool table_shares_is_used_up(const struct table_shares *shares, const struct nod
 // much again for pausing, resuming and cancelling.
 bool table_shares_admit(const struct table_shares *shares, const struct node_id *key,
                         const struct table_record_fields *fields);
+// Returns true if a client's record leaves the key within its triggers, or adds none. `replaced` is the job's
+// active definition, or NULL.
+bool table_shares_admit_triggers(const struct table_shares *shares, const struct authority_log *log,
+                                 const struct node_id *key, uint32_t weight,
+                                 const struct table_record *replaced);
+
+// Counts runs that the key has made due, unless its jobs have no limits.
+void table_shares_add_runs(struct table_shares *shares, const struct authority_log *log,
+                           const struct node_id *key, uint64_t count);
+// Returns true if the key is two seconds ahead of its pace. Its runs must then wait, and its events be
+// refused.
+bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
+                            const struct node_id *key);
+void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log);
 
 #endif

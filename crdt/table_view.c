@@ -195,5 +195,7 @@ const char *table_outcome_text(int outcome)
         [TABLE_TOO_MANY_REQUESTS] =
             "the fleet has too many run requests; each is dropped a day after it expires",
     };
+    if (outcome == TABLE_TOO_MANY_TRIGGERS)
+        return SHARE_TRIGGERS.refusal;
     return outcome == TABLE_SHARE_USED_UP ? SHARE_JOBS.refusal : TEXT_AT(TEXTS, outcome, "malformed record");
 }

@@ -198,6 +198,8 @@ static const struct command_option KEY[] = {
     {"slots", "N", .help = "grant: most slots that the key's jobs may hold on one node",
      .default_text = "all"},
     {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
+    {"triggers", "N", .help = "grant: most triggers, and runs per second, of a key with other limits",
+     .default_text = "1000"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
     {"force", NULL,

@@ -6,11 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-// The keys of patterns with wildcards. DISTINCT repeats each different one with its lowest number.
-static const char ALL[] = "*", DISTINCT[] = "?";
-
 struct name_index_entry {
-    const char *key; // `pattern` if that has no wildcard, otherwise ALL or DISTINCT
+    const char *key; // `pattern` if that has no wildcard, otherwise ""
     size_t number;
     char *pattern; // owned
 };
@@ -26,7 +23,8 @@ void name_index_deinit(struct name_index *index)
 void name_index_add(struct name_index *index, const char *pattern, size_t number)
 {
     char *copy = base_copy_text(pattern);
-    *APPEND(index->entries, index->count, index->capacity) = (struct name_index_entry){copy, number, copy};
+    *APPEND(index->entries, index->count, index->capacity) =
+        (struct name_index_entry){strpbrk(copy, "*?") ? "" : copy, number, copy};
 }
 
 static int by_key(const void *left, const void *right)
@@ -38,21 +36,8 @@ static int by_key(const void *left, const void *right)
 
 void name_index_sort(struct name_index *index)
 {
-    const size_t count = index->count;
-    if (!count)
-        return;
-    qsort(index->entries, count, sizeof *index->entries, by_key);
-    for (size_t i = 0; i < count; i++) {
-        const struct name_index_entry entry = index->entries[i];
-        if (!strpbrk(entry.pattern, "*?"))
-            continue;
-        index->entries[i].key = ALL;
-        index->pattern_count++;
-        if (i == 0 || strcmp(entry.pattern, index->entries[i - 1].pattern) != 0)
-            *APPEND(index->entries, index->count, index->capacity) =
-                (struct name_index_entry){DISTINCT, entry.number, base_copy_text(entry.pattern)};
-    }
-    qsort(index->entries, index->count, sizeof *index->entries, by_key);
+    if (index->count)
+        qsort(index->entries, index->count, sizeof *index->entries, by_key);
 }
 
 // Never reports equality, so that a search ends before the first of several equal entries.
@@ -77,6 +62,5 @@ static size_t find_under(const struct name_index *index, const char *key, const 
 
 size_t name_index_find(const struct name_index *index, const char *name, size_t first)
 {
-    return find_under(index, first ? ALL : DISTINCT, name, first,
-                      find_under(index, name, name, first, SIZE_MAX));
+    return find_under(index, "", name, first, find_under(index, name, name, first, SIZE_MAX));
 }

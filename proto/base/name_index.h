@@ -1,7 +1,6 @@
 // name_index.h - finds the numbers that are listed under a name, or under a pattern that matches it.
 //
-// A name costs a binary search. The patterns (see name_glob()) are tried one by one, but if none matches,
-// equal ones only once.
+// A name costs a binary search. The patterns (see name_glob()) are tried one by one.
 #ifndef PROTO_BASE_NAME_INDEX_H
 #define PROTO_BASE_NAME_INDEX_H
 
@@ -10,7 +9,6 @@
 struct name_index {                   // empty when zeroed
     struct name_index_entry *entries; // owned
     size_t count, capacity;
-    size_t pattern_count; // with wildcards; visiting the numbers of a name tries each at most twice
 };
 
 void name_index_deinit(struct name_index *index); // leaves it empty

@@ -52,6 +52,7 @@ struct scope {
     size_t user_count;
     uint32_t slots;        // most slots that the operator's jobs may hold on one node, or 0 for no limit
     uint32_t max_priority; // 1 + the highest priority of the operator's jobs, or 0 for no limit
+    uint32_t triggers;     // see scope_trigger_limit(); 0 for the default
 };
 
 enum authority_change {

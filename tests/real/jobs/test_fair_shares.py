@@ -42,8 +42,37 @@ class Shares(fleet_case.FleetCase):
         self.node.run("rm", "lab/j0")
         self.assertNotIn("its share", self.status())
 
+    def test_triggers(self):
+        self.start()
+        node, guest = self.node, (*self.guest, *fleet.USER)
+        self.apply(["after: main/x*"] * 31)
+        for options in ("--after", "main/x*"), ("--every", "1h", "--shards", "9"):
+            self.assertIn("--triggers", node.run("add", "lab/more", *guest, *options, "--", "true", status=fleet.FAILED).stderr)
+        node.run("key", "grant", "guest", "--triggers", "1024")
+        node.run("add", "lab/more", *guest, "--after", "main/x*", "--", "true")
+        node.run("key", "grant", "guest", "--triggers", "1000")
+        node.run("set", "lab/more", *self.guest, "--note", "an edit that adds nothing")
+        node.run("add", "lab/last", *guest, "--", "true", status=fleet.FAILED)
+        node.run("rm", "lab/more", *self.guest)
+        node.run("add", "lab/last", *guest, "--", "true")
+
+    def test_pace(self):
+        self.start()
+        node = self.node
+        self.apply(["event: lab/go"] * 60)
+        node.add("own", "--event", "lab/go", "--", "true")
+        node.run("key", "grant", "guest", "--triggers", "1")
+        node.run("emit", "lab/go", *self.guest)
+        self.assertIn("runs per second", node.run("emit", "lab/go", *self.guest, status=fleet.FAILED).stderr)
+        self.expect("key guest", "runs per second")
+        fleet.wait_until(lambda: node.ended("own", "ok"), 30, "another key's job runs")
+        self.assertFalse(node.ended("lab/j0", "ok"))
+        node.run("key", "grant", "guest", "--triggers", "1000")
+        fleet.wait_until(lambda: node.ended("lab/j0", "ok"), 30, "the waiting run starts")
+
     def test_wildcards(self):
         self.start()
+        self.node.run("key", "grant", "guest", "--triggers", "20000")
         triggers = [f"--after=lab/*{'x' * 49}{i}" for i in range(10, 26)]  # 20 such jobs are a share
         for i in range(21):
             done = self.node.run("add", f"lab/j{i}", *self.guest, *fleet.USER, *triggers, "--wait=any", "--", "true", status=int(i == 20))

@@ -70,6 +70,8 @@ static void describe_jobs(const struct scope *scope, struct buffer *out)
         buffer_add_format(out, "; use %u slot%s per node", scope->slots, scope->slots == 1 ? "" : "s");
     if (scope->max_priority)
         buffer_add_format(out, "; use priorities up to %u", scope->max_priority - 1);
+    if (scope->triggers && scope_limits_jobs(scope))
+        buffer_add_format(out, "; have %s", print_count(scope->triggers, "trigger").text);
 }
 
 char *key_describe_scope(const struct scope *scope)
@@ -121,6 +123,8 @@ static json_t *operator_document(const struct authority_log_operator *operator_)
     json_object_set_new(object, "max_priority",
                         grant->scope.max_priority ? document_number(grant->scope.max_priority - 1)
                                                   : json_null());
+    const uint32_t triggers = scope_trigger_limit(&grant->scope);
+    json_object_set_new(object, "triggers", triggers ? document_number(triggers) : json_null());
     json_object_set_new(object, "expires", document_time(grant->not_after_ms));
     json_object_set_new(object, "state", json_string(STATE_NAMES[state_of(operator_)]));
     return object;

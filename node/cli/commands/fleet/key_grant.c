@@ -378,12 +378,15 @@ static int read_scope(const struct command_line *line, struct granting *granting
     RETURN_IF_ERROR(read_words(line, "action", &granting->arena, &actions));
     RETURN_IF_ERROR(check_actions(&actions));
     RETURN_IF_ERROR(read_words(line, "user", &granting->arena, &users));
-    *scope =
-        (struct scope){namespaces.items, namespaces.count, scope->labels, actions.items,      actions.count,
-                       users.items,      users.count,      scope->slots,  scope->max_priority};
+    *scope = (struct scope){namespaces.items,    namespaces.count, scope->labels, actions.items,
+                            actions.count,       users.items,      users.count,   scope->slots,
+                            scope->max_priority, scope->triggers};
     RETURN_IF_ERROR(option_labels(line, &granting->arena, &scope->labels));
     RETURN_IF_ERROR(read_queue_limits(line, scope));
     RETURN_IF_ERROR(apply_limit_rules(line, scope));
+    RETURN_IF_ERROR(option_count(line, "triggers", INT32_MAX, &scope->triggers));
+    if (command_line_has(line, "triggers") && !scope_limits_jobs(scope))
+        return print_usage("--triggers applies only to a key whose jobs have limits; add --namespace NAME");
     return read_expires(line, &granting->entry.operator_.not_after_ms);
 }
 

@@ -39,8 +39,6 @@ static void clear_downstreams(struct completions *store)
         buffer_deinit(&store->replaced[i].patterns);
     hash_index_deinit(&store->cycles);
     name_index_deinit(&store->index);
-    name_index_deinit(&store->worker_index);
-    name_index_deinit(&store->hook_index);
     name_index_deinit(&store->replaced_index);
     store->downstream_count = store->replaced_count = 0;
 }
@@ -93,18 +91,12 @@ static void add_replaced(struct trigger_sources *sources, struct job *job)
     }
 }
 
-enum index_kind { FOR_ALL, FOR_HOOKS, FOR_WORKERS };
-
-static void build_index(const struct completions_downstream *list, size_t count, enum index_kind kind,
-                        struct name_index *index)
+static void build_index(const struct completions_downstream *list, size_t count, struct name_index *index)
 {
     for (size_t i = 0; i < count; i++) {
-        if (kind == FOR_WORKERS && !list[i].allows_workers)
-            continue;
         const char *patterns = (const char *)list[i].patterns.data;
         for (size_t at = 0; at < list[i].patterns.size; at += strlen(patterns + at) + 1)
-            if (kind != FOR_HOOKS || !upstream_is_wildcard(patterns + at))
-                name_index_add(index, patterns + at, i);
+            name_index_add(index, patterns + at, i);
     }
     name_index_sort(index);
 }
@@ -135,15 +127,8 @@ void completions_refresh(struct trigger_sources *sources)
         if (job->spec.had_dependencies)
             add_replaced(sources, job);
     }
-    build_index(store->downstreams, store->downstream_count, FOR_ALL, &store->index);
-    build_index(store->downstreams, store->downstream_count, FOR_HOOKS, &store->hook_index);
-    build_index(store->downstreams, store->downstream_count, FOR_WORKERS, &store->worker_index);
-    build_index(store->replaced, store->replaced_count, FOR_ALL, &store->replaced_index);
-}
-
-static const struct name_index *index_for(const struct trigger_sources *sources, const char *job)
-{
-    return completions_is_hook(sources, job) ? &sources->completions.hook_index : &sources->completions.index;
+    build_index(store->downstreams, store->downstream_count, &store->index);
+    build_index(store->replaced, store->replaced_count, &store->replaced_index);
 }
 
 static bool is_wanted(const struct completions_downstream *downstream, const char *job, bool is_of_hook,
@@ -170,7 +155,7 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    NAME_INDEX_FOR_EACH (i, index_for(sources, job), job)
+    NAME_INDEX_FOR_EACH (i, &store->index, job)
         if (is_wanted(&store->downstreams[i], job, completions_is_hook(sources, job), status))
             return true;
     return false;
@@ -191,10 +176,19 @@ bool completions_may_reach_worker(struct trigger_sources *sources, const char *j
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    NAME_INDEX_FOR_EACH (i, &store->worker_index, job)
-        if (completions_follows(&store->downstreams[i], job, false))
+    NAME_INDEX_FOR_EACH (i, &store->index, job)
+        if (store->downstreams[i].allows_workers && completions_follows(&store->downstreams[i], job, false))
             return true;
     return false;
+}
+
+size_t completions_count_own_downstream(struct trigger_sources *sources, const struct job *job)
+{
+    size_t count = 0;
+    completions_refresh(sources);
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job->name)
+        count += node_id_equal(&sources->completions.downstreams[i].job->spec.signer, &job->spec.signer);
+    return count;
 }
 
 bool completions_is_wanted(const struct trigger_sources *sources,
@@ -357,6 +351,12 @@ static bool is_stored(const struct completions *store, const struct event_row *r
     return false;
 }
 
+uint64_t completions_origin_of(const char *upstream)
+{
+    static const uint8_t key[16]; // a collision only makes two jobs share a rate
+    return short_hash(key, bytes_of_text(upstream)) | 1;
+}
+
 static void add_item(struct trigger_sources *sources, const struct event_row *row,
                      const struct completions_item *fields)
 {
@@ -369,6 +369,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->index = row->index;
     item->signer = row->signer;
     item->arrived_ms = sources->self->is_ready ? sources->self->wall_ms : 0;
+    item->origin = completions_origin_of(item->occurrence.job);
     item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
     item->result = upstream_result_of(row);
@@ -391,7 +392,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
                       fields->result.status != LEDGER_OK && completions_is_final(sources, fields);
     if (!should_log)
         return;
-    NAME_INDEX_FOR_EACH (i, &sources->completions.hook_index, upstream) {
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, upstream) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
         const char *end = pattern + downstream->patterns.size;
@@ -409,7 +410,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
 // Returns true if some job depends on `job`, with any outcome, and already did at wall time `at_ms`.
 static bool has_downstream(const struct trigger_sources *sources, const struct job *job, int64_t at_ms)
 {
-    NAME_INDEX_FOR_EACH (i, index_for(sources, job->name), job->name) {
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job->name) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         if (at_ms > stamp_wall_ms(jobs_since(downstream->job, downstream->trigger)) &&
             completions_follows(downstream, job->name, job->spec.is_hook))
@@ -453,7 +454,7 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
         if (is_suspended && !may_lag(sources, row_occurrence(row)))
             return false;
     }
-    NAME_INDEX_FOR_EACH (i, index_for(sources, job), job)
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job)
         if (follows_tasks(sources, &sources->completions.downstreams[i], job))
             return true;
     return false;
@@ -621,39 +622,30 @@ void completions_restore(struct trigger_sources *sources, struct bytes proof)
 }
 
 // A breadth-first search along the triggers.
-static enum completions_cycle search_cycle(const struct trigger_sources *sources, const struct job *job)
+static bool search_cycle(const struct completions *store, const struct job *job)
 {
-    enum { STEP_COUNT_MAX = 512, PATTERNS_PER_STEP = 16 };
-    const struct job *reached[STEP_COUNT_MAX + 1] = {job};
-    for (size_t next = 0, count = 1, step_count = 0; next < count; next++) {
-        const struct job *from = reached[next];
-        const struct name_index *index = index_for(sources, from->name);
-        if (step_count > STEP_COUNT_MAX)
-            return CYCLE_UNKNOWN;
-        NAME_INDEX_FOR_EACH (i, index, from->name) {
-            const struct completions_downstream *to = &sources->completions.downstreams[i];
-            if (++step_count > STEP_COUNT_MAX)
-                return CYCLE_UNKNOWN;
-            if (!completions_follows(to, from->name, from->spec.is_hook))
+    CLEANUP(hash_index_deinit) struct hash_index seen = {0};
+    AUTO_FREE const struct job **reached = base_alloc(store->downstream_count + 1, sizeof *reached);
+    reached[0] = job;
+    for (size_t next = 0; next <= seen.count; next++)
+        NAME_INDEX_FOR_EACH (i, &store->index, reached[next]->name) {
+            const struct completions_downstream *to = &store->downstreams[i];
+            if (hash_index_get(&seen, to->job->index) ||
+                !completions_follows(to, reached[next]->name, reached[next]->spec.is_hook))
                 continue;
             if (to->job == job)
-                return CYCLE_YES;
-            size_t at = 0;
-            while (at < count && reached[at] != to->job)
-                at++;
-            reached[at] = to->job;
-            count += at == count;
+                return true;
+            hash_index_put(&seen, to->job->index, 1);
+            reached[seen.count] = to->job;
         }
-        step_count += index->pattern_count / PATTERNS_PER_STEP;
-    }
-    return CYCLE_NO;
+    return false;
 }
 
-enum completions_cycle completions_find_cycle(struct trigger_sources *sources, const struct job *job)
+bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job)
 {
     struct hash_index *cycles = &sources->completions.cycles;
     completions_refresh(sources);
     if (!hash_index_get(cycles, job->index))
-        hash_index_put(cycles, job->index, search_cycle(sources, job));
-    return (enum completions_cycle)hash_index_get(cycles, job->index);
+        hash_index_put(cycles, job->index, 1 + (size_t)search_cycle(&sources->completions, job));
+    return hash_index_get(cycles, job->index) > 1;
 }

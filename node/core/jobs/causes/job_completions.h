@@ -56,6 +56,7 @@ struct completions_item {
     struct node_id signer;
     struct buffer envelope; // owned
     int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
+    uint64_t origin;        // completions_origin_of() its job
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
     bool is_summary;        // the result of a whole run of a per-node job
@@ -84,9 +85,7 @@ struct completions {
     struct completions_downstream *replaced;
     size_t replaced_count, replaced_capacity;
     struct name_index index, replaced_index; // positions in those two lists, by upstream job
-    struct name_index hook_index;            // like `index`, without the patterns that match no hook
-    struct name_index worker_index; // like `index`, only for the downstream jobs that may run on workers
-    struct hash_index cycles;       // caches completions_find_cycle(), by the index of the job
+    struct hash_index cycles;                // 1 + completions_is_in_cycle(), by the index of the job
     // Lets the joins copy what they need of an upstream job's items
     void (*before_eviction)(struct trigger_sources *sources, const char *upstream);
     bool is_stale;                // the job table changed, so the downstream list must be rebuilt
@@ -185,8 +184,10 @@ bool completions_is_needed_by(const struct trigger_sources *sources, const struc
                               const struct attempts_key *run);
 // Appends the ids of the records of `job` that such runs need.
 void completions_list_needed(struct trigger_sources *sources, const char *job, struct buffer *out);
-enum completions_cycle { CYCLE_NO = 1, CYCLE_YES, CYCLE_UNKNOWN };
-// Searches for a cycle of dependencies through the job. Gives up after a few hundred downstream jobs.
-enum completions_cycle completions_find_cycle(struct trigger_sources *sources, const struct job *job);
+// Returns true if the job depends on itself, through other jobs.
+bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job);
+uint64_t completions_origin_of(const char *upstream); // names the job's lane in a backlog; never 0
+// Returns how many triggers of the job's own signer name or match it.
+size_t completions_count_own_downstream(struct trigger_sources *sources, const struct job *job);
 
 #endif

@@ -10,7 +10,7 @@
 #include <string.h>
 
 // Returns true if the pattern matches all jobs, or all jobs of a namespace.
-bool upstream_is_wildcard(const char *pattern)
+static bool is_wildcard(const char *pattern)
 {
     const char *slash = strrchr(pattern, '/'), *name = slash ? slash + 1 : pattern;
     return name[0] && name[strspn(name, "*")] == 0;
@@ -40,7 +40,7 @@ bool upstream_is_hook(const struct definition *definition)
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
-            if (upstream_is_wildcard(trigger->jobs[k]))
+            if (is_wildcard(trigger->jobs[k]))
                 return true;
     }
     return false;
@@ -48,7 +48,7 @@ bool upstream_is_hook(const struct definition *definition)
 
 bool upstream_matches(const char *pattern, const char *job, bool is_hook)
 {
-    return name_glob(pattern, job) && !(is_hook && upstream_is_wildcard(pattern)) && !transient_is_job(job);
+    return name_glob(pattern, job) && !(is_hook && is_wildcard(pattern)) && !transient_is_job(job);
 }
 
 bool upstream_is_named(const struct definition_trigger *trigger, const char *downstream, const char *job,

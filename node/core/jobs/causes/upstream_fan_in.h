@@ -41,7 +41,6 @@ struct hash upstream_single_cause(enum definition_outcome outcome, const struct 
 
 // Returns true if the job is a hook: one of its triggers depends on all jobs, or on a whole namespace.
 bool upstream_is_hook(const struct definition *definition);
-bool upstream_is_wildcard(const char *pattern); // true if it stands for all jobs of its namespaces
 // Returns true if the pattern matches `job`. The caller must exclude the downstream job itself.
 bool upstream_matches(const char *pattern, const char *job, bool is_hook);
 // Returns true if this trigger makes `downstream` depend on `job`.

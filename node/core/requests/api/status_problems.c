@@ -426,6 +426,8 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     for (size_t i = 0; i < jobs->live.count; i++)
         if (table_shares_is_used_up(jobs, &jobs->live.items[i].owner.id))
             report_key(api, &SHARE_JOBS, &jobs->live.items[i].owner.id, found);
+        else if (table_shares_must_wait(jobs, &api->self->authority, &jobs->live.items[i].owner.id))
+            report_key(api, &SHARE_PACE, &jobs->live.items[i].owner.id, found);
     for (size_t i = 0; i < nodes->count; i++)
         if (share_is_used_up(nodes, &nodes->items[i].owner.id, SHARE_DIRECTORY.budget))
             report_key(api, &SHARE_DIRECTORY, &nodes->items[i].owner.id, found);

@@ -24,6 +24,7 @@
 #include "node/core/requests/ingest/job_compile.h"
 #include "node/core/requests/ingest/withdrawals.h"
 #include "node/core/scheduling/ownership/takeover.h"
+#include "node/core/scheduling/triggers/event_trigger.h"
 #include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/core/scheduling/triggers/triggers.h"
 #include "proto/base/arena.h"
@@ -308,7 +309,7 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     case ENVELOPE_OUTLINE:
         return add_outline(ingest, envelope, origin, result);
     case ENVELOPE_EVENT:
-        return custom_events_add(ingest->sources, envelope->raw, origin, result);
+        return event_trigger_add(ingest->schedule, envelope, origin, result);
     default:
         return refuse(result, "this kind of record is not accepted here");
     }

@@ -231,6 +231,7 @@ static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     stall_detection_tick(core);
+    table_shares_pass_second(&core->self.table.shares, &core->self.authority);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     reconciler_survey(&core->ingest);

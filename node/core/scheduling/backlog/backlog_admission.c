@@ -2,6 +2,7 @@
 
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -79,10 +80,20 @@ static int64_t in_line_ms(const struct pass *pass, const struct backlog_row *row
 
 // --- outcomes ---
 
+// Counts a run towards its key's pace, together with the runs that its outcome will make due.
+static void charge(const struct pass *pass, uint32_t task_count)
+{
+    struct self *self = pass->schedule->self;
+    table_shares_add_runs(&self->table.shares, &self->authority, &pass->job->spec.signer,
+                          MAX_OF(task_count, 1U) +
+                              completions_count_own_downstream(pass->schedule->sources, pass->job));
+}
+
 static struct decision close_row(const struct pass *pass, const struct backlog_row *row,
                                  enum ledger_status status, const char *reason)
 {
     restore(pass, row);
+    charge(pass, 1);
     schedule_close(pass->schedule, pass->job, &row->key, status, reason);
     return leaves(BACKLOG_DROPPED);
 }
@@ -126,6 +137,8 @@ static struct decision claim(struct pass *pass, const struct backlog_row *row)
 {
     const struct backlog_source *source = source_of(pass->schedule, row);
     restore(pass, row);
+    const struct definition *definition = jobs_definition(pass->schedule->jobs, pass->job);
+    charge(pass, definition->batch.count ? 1 : definition->fanout.count);
     if (source->claim)
         source->claim(pass->schedule, pass->job, row);
     else
@@ -315,6 +328,8 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         return row->proof.size && schedule->self->now_ms < item->added_ms + BACKLOG_STORE_MS
                    ? waits(REASON_WAITS_FOR_NODE)
                    : leaves(BACKLOG_SET_ASIDE);
+    if (table_shares_must_wait(&schedule->self->table.shares, &schedule->self->authority, &job->spec.signer))
+        return waits(REASON_WAITS_FOR_TURN);
     if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
         (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);

@@ -57,12 +57,6 @@ static bool is_known_since(const struct schedule *schedule, const struct job *jo
 
 // --- the backlog's view ---
 
-static uint64_t origin_of(const char *upstream)
-{
-    static const uint8_t key[16]; // a collision only makes two jobs share a rate
-    return short_hash(key, bytes_of_text(upstream)) | 1;
-}
-
 static size_t count_recent(const struct schedule *schedule, const struct job *job,
                            const struct backlog_row *row)
 {
@@ -73,27 +67,25 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
                              RATE_PERIOD_MS / definition_rate_parts(jobs_definition(schedule->jobs, job));
     struct attempts_key key = row->key;
     size_t count = 0;
-    if (!row->origin || (trigger->job_count == 1 && origin_of(trigger->jobs[0]) == row->origin))
+    if (!row->origin || (trigger->job_count == 1 && completions_origin_of(trigger->jobs[0]) == row->origin))
         return cause_count_since(job, key.trigger, since_ms);
     for (size_t i = 0; i < store->count; i++) {
+        if (store->items[i]->origin != row->origin)
+            continue;
         key.cause = upstream_single_cause(trigger->outcome, &store->items[i]->result);
-        count += attempts_claimed_ms(&job->attempts, &key) > since_ms &&
-                 origin_of(store->items[i]->occurrence.job) == row->origin;
+        count += attempts_claimed_ms(&job->attempts, &key) > since_ms;
     }
     return count;
 }
 
-// The search for a cycle is bounded, and an attached worker lacks other nodes' jobs. The effect then decides:
-// one upstream job has ended again and again in the same chain.
-static bool seems_in_cycle(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+// An attached worker cannot search other nodes' jobs for a cycle. It goes by the effect instead: one upstream
+// job has ended again and again in the same chain.
+static bool seems_in_cycle(const struct schedule *schedule, const struct backlog_row *row)
 {
     const struct completions *store = &schedule->sources->completions;
     const struct upstream_result *cause = NULL;
     size_t count = 0;
-    const enum completions_cycle cycle = completions_find_cycle(schedule->sources, job);
-    if (cycle == CYCLE_YES || (cycle == CYCLE_NO && !fleet_is_attached(schedule->fleet, &schedule->self->id)))
-        return cycle == CYCLE_YES;
-    for (size_t i = store->count; i-- > 0;) {
+    for (size_t i = fleet_is_attached(schedule->fleet, &schedule->self->id) ? store->count : 0; i-- > 0;) {
         const struct upstream_result *result = &store->items[i]->result;
         if (hash_equal(&result->occurrence.hash, &row->key.cause))
             cause = result;
@@ -109,7 +101,7 @@ static size_t budget(struct schedule *schedule, const struct job *job, const str
 {
     size_t rate = cause_rate(schedule->jobs, job, row->key.trigger);
     if (rate == DEFINITION_RATE_NONE) {
-        if (!seems_in_cycle(schedule, job, row))
+        if (!completions_is_in_cycle(schedule->sources, job) && !seems_in_cycle(schedule, row))
             return SIZE_MAX;
         rate = DEFINITION_RATE_DEFAULT;
     }
@@ -312,6 +304,8 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
                          size_t newest)
 {
     const struct completions_item *item = view->items[newest];
+    if (job->suspension && !item->attempt && completions_is_in_cycle(schedule->sources, job))
+        return; // no rate counts skip records, so they would go round forever
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         CLEANUP(buffer_deinit) struct buffer proof = {0};
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
@@ -328,8 +322,7 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
             continue;
         completions_save(item, &proof);
         list_run(schedule, job,
-                 (struct backlog_row){
-                     .key = key, .origin = origin_of(item->occurrence.job), .proof = buffer_view(&proof)},
+                 (struct backlog_row){.key = key, .origin = item->origin, .proof = buffer_view(&proof)},
                  item);
     }
 }

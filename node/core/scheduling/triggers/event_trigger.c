@@ -146,6 +146,25 @@ const struct name_index *event_trigger_listeners(struct schedule *schedule)
     return &events->index;
 }
 
+int event_trigger_add(struct schedule *schedule, const struct envelope *envelope, enum ingest_origin origin,
+                      struct ingest_result *result)
+{
+    struct self *self = schedule->self;
+    if (origin == INGEST_CLIENT &&
+        table_shares_must_wait(&self->table.shares, &self->authority, &envelope->signer)) {
+        result->text = SHARE_PACE.refusal;
+        return INGEST_REFUSED;
+    }
+    const int outcome = custom_events_add(schedule->sources, envelope->raw, origin, result);
+    const struct event_set_item *event =
+        !outcome && origin == INGEST_CLIENT ? event_set_find(&self->events, &result->id.hash) : NULL;
+    if (event && !event->is_webhook)
+        NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), event->name)
+            if (node_id_equal(&schedule->jobs->by_index[k]->spec.signer, &envelope->signer))
+                table_shares_add_runs(&self->table.shares, &self->authority, &envelope->signer, 1);
+    return outcome;
+}
+
 static void notify(struct schedule *schedule, struct job *job, const struct event_set_item *event)
 {
     JOBS_WORK_ON(schedule->jobs, job);

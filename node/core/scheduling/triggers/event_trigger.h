@@ -3,12 +3,14 @@
 #ifndef NODE_CORE_SCHEDULING_TRIGGERS_EVENT_TRIGGER_H
 #define NODE_CORE_SCHEDULING_TRIGGERS_EVENT_TRIGGER_H
 
+#include "node/core/fleet/state/ingest_outcome.h"
 #include <stdbool.h>
 #include <stdint.h>
 
 struct definition;
 struct definition_trigger;
 struct event_set_item;
+struct envelope;
 struct job;
 struct jobs;
 struct name_index;
@@ -25,6 +27,9 @@ bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, 
 // Returns the positions in jobs.by_index of the jobs with an event trigger, by event name. Some of the jobs
 // may have been deleted since.
 const struct name_index *event_trigger_listeners(struct schedule *schedule);
+// Like custom_events_add(), but a client's event counts towards its key's pace (crdt/table_shares.h).
+int event_trigger_add(struct schedule *schedule, const struct envelope *envelope, enum ingest_origin origin,
+                      struct ingest_result *result);
 // Lists all unexpired events for one job.
 void event_trigger_list(struct schedule *schedule, struct job *job);
 // Lists the events that have arrived since the last call, for the jobs that wait for them.

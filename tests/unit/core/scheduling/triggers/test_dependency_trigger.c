@@ -10,6 +10,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -285,10 +286,61 @@ static void only_owner_triggers_and_new_owner_catches_up(void **state)
     assert_int_equal(job->pending.count, 1);
 }
 
+static struct job *numbered_job(int number, const char *upstream)
+{
+    char name[NAME_SIZE];
+    snprintf(name, sizeof name, "j%04d", number);
+    return job_with(
+        support_definition(name),
+        &(struct definition_trigger){.kind = DEFINITION_AFTER, .jobs = &upstream, .job_count = 1});
+}
+
+static void many_downstream_jobs_take_several_steps(void **state)
+{
+    (void)state;
+    const struct job *last = NULL;
+    for (int i = 0; i < 600; i++)
+        last = numbered_job(i, "main/backup");
+    add_result("main/backup", 1, 0);
+    dependency_trigger_tick(&core->schedule);
+    core->self.effort.is_brief = true;
+    dependency_trigger_tick(&core->schedule);
+    assert_null(last->backlog);
+    core->self.effort.is_brief = false;
+    assert_int_equal(count_due(last), 1);
+}
+
+static void long_cycle_is_found(void **state)
+{
+    (void)state;
+    const struct job *job = numbered_job(0, "main/j0599");
+    for (int i = 1; i < 600; i++)
+        job = numbered_job(i, job->name);
+    assert_true(completions_is_in_cycle(&core->sources, job));
+    assert_false(completions_is_in_cycle(&core->sources, numbered_job(600, job->name)));
+}
+
+static void skip_record_does_not_go_round_a_cycle(void **state)
+{
+    (void)state;
+    struct job *inside = numbered_job(0, "main/j0001"), *outside = numbered_job(2, "main/j0001");
+    (void)numbered_job(1, "main/j0000");
+    FORCE(inside->suspension) = base_alloc(1, sizeof *inside->suspension);
+    FORCE(outside->suspension) = base_alloc(1, sizeof *outside->suspension);
+    add_result("main/j0001", 1, 0);
+    core->sources.completions.items[0]->attempt = 0; // as in a skip record
+    dependency_trigger_tick(&core->schedule);
+    assert_null(inside->backlog);
+    assert_non_null(outside->backlog);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(result_touches_only_its_dependents),
+        SUPPORT_CORE_TEST(many_downstream_jobs_take_several_steps),
+        SUPPORT_CORE_TEST(long_cycle_is_found),
+        SUPPORT_CORE_TEST(skip_record_does_not_go_round_a_cycle),
         SUPPORT_CORE_TEST(each_result_makes_the_job_due_once),
         SUPPORT_CORE_TEST(fan_in_needs_results_of_the_same_due_time),
         SUPPORT_CORE_TEST(old_result_makes_nothing_due),
