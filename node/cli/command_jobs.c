@@ -104,6 +104,8 @@ static const struct command_option RETRY[] = {
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
     {"chain", NULL, .help = "also wait for the jobs that the run triggers, as `run --chain` does"},
     {"on", "NODE", .help = "for a job with --spread all: repeat only the task of this node"},
+    {"job", "JOB",
+     .help = "refuse a run of any other job; with --url, a run id needs this or a confirmation"},
     {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
     COMMAND_ACCEPT,
 };
@@ -198,8 +200,8 @@ static const struct command_option EMIT[] = {
 };
 
 static const struct command_option HOOK[] = {
-    {"gateway", "NODE", .help = "a node that accepts the requests", .default_text = "this node",
-     .is_repeatable = true},
+    {"gateway", "NODE", .help = "a node that accepts the requests; required with --url",
+     .default_text = "this node", .is_repeatable = true},
     {"port", "N", .help = "the port that the gateways open, from 1024; webhooks can share one",
      .default_text = "5281"},
     {"listen", "network|loopback",

@@ -123,7 +123,7 @@ function Actions({ job, answer: { why, row, parent, retry } }) {
     const run = (retry ?? row).run, failed = parent?.run ?? row.run ?? why.tasks.find((task) => task.run && canRetry(task))?.run;
     const on = parent && !parent.run ? row.node : undefined;
     const cancel = () => signing.sign("cancel", run ? { run } : { job }, "Requested the cancellation.");
-    const repeat = () => signing.sign("retry", { run: failed, on }, "Requested a retry.", () => linkTo("jobs", job));
+    const repeat = () => signing.sign("retry", { run: failed, job, on }, "Requested a retry.", () => linkTo("jobs", job));
     return (
         <>
             <div class="tools">

@@ -78,13 +78,17 @@ struct control_request batch_ref_select(const struct batch_ref *ref, struct cont
     return request;
 }
 
+bool batch_ref_has(const struct batch_ref *ref, const struct task_list *chunk, uint32_t number)
+{
+    return (!ref->submission || ref->submission == (uint32_t)chunk->submission) &&
+           (!ref->last || (number >= ref->first && number <= ref->last));
+}
+
 struct task_change batch_ref_places(const struct batch_ref *ref, const struct task_list *chunk)
 {
     struct task_change places = {0};
-    if (ref->submission && ref->submission != (uint32_t)chunk->submission)
-        return places;
     for (uint32_t i = 0; i < chunk->count; i++) {
-        if (ref->last && (chunk->items[i].number < ref->first || chunk->items[i].number > ref->last))
+        if (!batch_ref_has(ref, chunk, chunk->items[i].number))
             continue;
         places.first = places.first ? places.first : i + 1;
         places.last = i + 1;

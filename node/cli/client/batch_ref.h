@@ -31,5 +31,7 @@ struct print_text batch_ref_text(const struct batch_ref *ref);
 struct control_request batch_ref_select(const struct batch_ref *ref, struct control_request request);
 // Returns the places of these tasks in a chunk. `first` is 0 if it has none of them.
 struct task_change batch_ref_places(const struct batch_ref *ref, const struct task_list *chunk);
+// Returns true if `ref` selects the chunk's task of this number.
+bool batch_ref_has(const struct batch_ref *ref, const struct task_list *chunk, uint32_t number);
 
 #endif

@@ -8,22 +8,21 @@
 
 enum { RECORD_RUN_COUNT = 32 }; // runs whose records are fetched to find those of one run
 
-static struct bytes field_of(const struct row_list *list, size_t index, const struct result_query *query)
+static bool is_wanted(const struct event_row *row, const struct result_query *query)
 {
-    struct event_row row = {0};
-    row_list_get(list, index, &row);
+    if (strcmp(row_occurrence(row)->job, query->job) != 0)
+        return false;
     if (query->run)
-        return row.kind == EVENT_ROW_RESULT && run_id_equal(&row.is.result.run, query->run)
-                   ? row.is.result.values
-                   : (struct bytes){0};
-    return hash_equal(&row_occurrence(&row)->cause, query->cause) ? row_cause_record(&row)
-                                                                  : (struct bytes){0};
+        return row->kind == EVENT_ROW_RESULT && run_id_equal(&row->is.result.run, query->run) &&
+               (row->is.result.values.size || row->is.result.files.size_bytes);
+    return hash_equal(&row_occurrence(row)->cause, query->cause) && row_cause_record(row).size;
 }
 
-struct bytes result_fetch_field(struct client *client, const struct result_query *query, struct arena *arena)
+bool result_fetch(struct client *client, const struct result_query *query, struct arena *arena,
+                  struct event_row *ret_row)
 {
     struct control_reply reply;
-    struct bytes found = {0};
+    struct event_row found = {0};
     client_send(client, &(struct control_request){.kind = CONTROL_BACKUP,
                                                   .job = query->job,
                                                   .until_ms = query->listed_ms,
@@ -33,17 +32,29 @@ struct bytes result_fetch_field(struct client *client, const struct result_query
         CLEANUP(arena_deinit) struct arena scratch = {0};
         struct envelope envelope;
         struct row_list list;
-        if (found.size || envelope_parse(reply.is.record, &envelope) ||
+        if (found.envelope.size || envelope_parse(reply.is.record, &envelope) ||
             (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_SKIP &&
              envelope.kind != ENVELOPE_CLAIM) ||
             row_list_decode(&envelope, &scratch, &list))
             continue;
-        for (size_t i = 0; i < list.count && !found.size; i++) {
-            const struct bytes field = field_of(&list, i, query);
-            if (field.size)
-                found =
-                    bytes_of(memcpy(arena_alloc(arena, field.size, 1), field.data, field.size), field.size);
+        for (size_t i = 0; i < list.count && !found.envelope.size; i++) {
+            const struct bytes record = reply.is.record;
+            row_list_get(&list, i, &found);
+            if (is_wanted(&found, query))
+                found.envelope = bytes_of(
+                    memcpy(arena_alloc(arena, record.size, 1), record.data, record.size), record.size);
         }
     }
-    return found;
+    if (!found.envelope.size || !row_decode(arena, &found))
+        return false;
+    *ret_row = found;
+    return true;
+}
+
+struct bytes result_fetch_field(struct client *client, const struct result_query *query, struct arena *arena)
+{
+    struct event_row row;
+    if (!result_fetch(client, query, arena, &row))
+        return (struct bytes){0};
+    return query->run ? row.is.result.values : row_cause_record(&row);
 }

@@ -4,6 +4,8 @@
 
 #include "node/cli/client/client.h"
 
+struct event_row;
+
 struct result_query { // set one of `run` and `cause`
     const char *job;
     int64_t listed_ms;        // the time under which the history lists the run, or slightly later
@@ -13,5 +15,8 @@ struct result_query { // set one of `run` and `cause`
 
 // Returns the field, copied to `arena`. It is empty if the run has none or the query fails.
 struct bytes result_fetch_field(struct client *client, const struct result_query *query, struct arena *arena);
+// Finds the item that has that field, or files. It is valid as long as `arena`, and is not verified.
+bool result_fetch(struct client *client, const struct result_query *query, struct arena *arena,
+                  struct event_row *ret_row);
 
 #endif

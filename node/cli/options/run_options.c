@@ -148,7 +148,8 @@ static int read_target(const char *text, struct session *session, struct run_opt
     RETURN_IF_ERROR(nodes_find(session, text, &node));
     RETURN_IF_ERROR(check_node(session, node));
     RETURN_IF_ERROR(check_alive(session, node));
-    if (!session->view.signed_.definition.node[0]) {
+    if (!session->view.signed_.definition.node[0] ||
+        gate_origin_of_job(&session->trust, &session->view.signed_).is_outdated) {
         storage->target = node->id;
         request->targets = &storage->target;
         request->target_count = 1;

@@ -109,6 +109,12 @@ class Laptop(fleet_case.FleetCase):
         self.assertNotIn(str(self.home), self.shell("katydid logs b:4"))
         self.shell("katydid submit --directory here AS -- true", fleet.USAGE)
         self.assertIn("is no node", self.shell("echo '0 3 * * * true' >table; katydid import crontab table --user root"))
+        self.nas.add("job", "--", "false")
+        self.nas.run("run", "job", "--wait", status=fleet.FAILED)
+        retry = "katydid retry " + self.nas.ended("job", "failed")[0]["run"]
+        self.assertIn("--job", self.shell(retry, fleet.FAILED))
+        self.shell(retry + " --job job")
+        self.assertIn("--gateway", self.shell("katydid hook add job", fleet.USAGE))
 
     def test_following_and_interrupting(self):
         self.shell(f"katydid add job --daily 03:00 AS --shell 'echo one; until [ -e {self.home}/go ]; do sleep 0.1; done; echo two'; "

@@ -99,14 +99,17 @@ def failing(node, kind, text):
 
 
 @contextlib.contextmanager
-def proxy(node, intercept):
-    """Shows the fields of each control request to `intercept`, which returns the replies, or None to ask the agent."""
+def proxy(node, intercept, change=lambda request, reply: reply):
+    """Shows the fields of each control request to `intercept`, which returns the replies, or None to ask the agent.
+
+    Each encoded reply then passes through `change`."""
     class Proxy(socketserver.StreamRequestHandler):
         def handle(self):
             with contextlib.closing(Client(node, "real")) as agent:
                 while head := self.rfile.read(4):
                     request = self.rfile.read(struct.unpack("<I", head)[0])
                     for message in intercept(fields(request)) or agent.messages(request):
+                        message = change(fields(request), message)
                         self.wfile.write(struct.pack("<I", len(message)) + message)
 
     path, real = (os.path.join(node.directory, name) for name in ("control", "real"))

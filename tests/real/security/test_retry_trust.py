@@ -5,10 +5,12 @@ import re
 import socket
 import threading
 
+import control
 import fleet
 import fleet_case
 
 MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
+LAST_TASK = 628  # proto/local/control_fields.h
 
 
 def relay(source, target, old=b"", new=b""):
@@ -84,6 +86,38 @@ class Retry(fleet_case.FleetCase):
                     self.assertIn("signed records do not match", self.node.run(*command, status=fleet.FAILED).stderr)
             finally:
                 os.rename(path + "2", path)
+
+    def replacing(self, old, new, kind=None):
+        return control.proxy(self.node, lambda _: None, lambda request, reply: reply.replace(old, new) if kind in (None, request[1]) else reply)
+
+    def test_task_on_another_node_is_not_signed(self):
+        node = self.node
+        node.add("job", "--spread", "all", "--", "false")
+        node.run("run", "job", "--on", "one", "--wait", status=fleet.FAILED)
+        with self.replacing(bytes.fromhex(node.status()["id"]), b"x" * 16, control.RUNS):
+            for options in (), ("--on", "one"):
+                self.assertIn("not asked for", node.run("retry", "job", *options, status=fleet.FAILED).stderr)
+        node.run("retry", "job")
+
+    def test_invented_input_is_not_signed(self):
+        node = self.node
+        node.add("up", "--shell", "echo key=value$((1 + 1)) >$KATYDID_OUTPUT")
+        node.add("down", "--after", "up", "--input", "VALUE=up.key", "--", "false")
+        node.run("run", "up", "--chain", status=fleet.FAILED)
+        with self.replacing(b"value2", b"marker"):
+            self.assertRegex(node.run("retry", "down", status=fleet.FAILED).stderr, "(?s)VALUE=marker.*--accept")
+        self.assertIn("VALUE=value2", node.run("retry", "down").stdout)
+
+    def test_task_that_was_not_named_is_not_signed(self):
+        node = self.node
+        node.run("submit", *fleet.USER, "--batch", "b", "--each-line", "-", "--wait", "--", "false", stdin="1\n2\n", status=fleet.FAILED)
+
+        def widen(request):
+            with contextlib.closing(control.Client(node, "real")) as agent:
+                return LAST_TASK in request and list(agent.messages(b"".join(control.field(*x) for x in {**request, LAST_TASK: 2}.items())))
+
+        with control.proxy(node, widen):
+            self.assertIn("not asked for", node.run("retry", "b:1", status=fleet.FAILED).stderr)
 
     def test_event_that_the_job_does_not_accept_is_not_passed_on(self):
         self.node.add("deploy", "--event", "push", "--event-from", "nodes", "--", "false")

@@ -186,6 +186,15 @@ class Gate(fleet_case.FleetCase):
             self.assertIn("expulsion", self.node.run(*command, stdin="value", status=fleet.FAILED).stderr)
         self.node.run("expel", "vault")
 
+    def test_hidden_expulsion_covers_the_nodes_that_it_invites(self):
+        two = self.fleet.join("two", self.node, start=False)
+        self.hide("expel two")
+        two.start()
+        bob = ("--operator", self.node.operator("bob"), "--keys", self.fleet.path("bobs"))
+        fleet.wait_until(lambda: "bob" in two.run("key", "list", *bob, status=None).stdout, 30, "two has the grant")
+        self.fleet.join("planted", two, *bob, start=False)
+        self.assertIn("its inviter", two.run("label", "planted", "db=yes", status=fleet.FAILED).stderr)
+
     def test_only_a_typed_name_or_option_selects_a_worker(self):
         name = "ab" * 16
         self.fleet.node("worker").run("join", "-", "--name", name, stdin=self.node.run("invite", "--worker", "--label", "site=a").stdout)

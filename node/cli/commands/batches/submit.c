@@ -428,6 +428,10 @@ static int retry_submission(struct submission *submission, struct trust_definiti
         struct definition *chunk = &chunks[i].definition;
         if (!chunk->batch.count)
             continue;
+        for (size_t k = 0; k < chunk->batch.count; k++)
+            if (!batch_ref_has(&submission->ref, &chunk->batch, chunk->batch.items[k].number))
+                return print_failure("the agent returned task %u, which was not asked for; do not trust it",
+                                     chunk->batch.items[k].number);
         // The agent chose this chunk, so another operator's command would be signed unseen.
         if (!node_id_equal(&chunks[i].signer_id, author))
             return print_failure("task %u was submitted by %s, and only that key can retry it; `katydid "

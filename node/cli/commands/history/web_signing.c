@@ -282,6 +282,8 @@ static void start_command(struct web_signing_call *call, const char *format_opti
         add_word(&words, format_option);
     if (batch)
         add_word(&words, call->action->batch_option);
+    else if (run && strcmp(call->action->command, "retry") == 0)
+        add_option(&words, "--job", field(call, "job"));
     print_notice("signing for the web page: %s %s%s", call->action->command, batch ? "batch " : "", target);
     for (size_t i = 0; i < COUNT_OF(OPTIONS); i++) {
         const char *value = field(call, OPTIONS[i] + 2);

@@ -235,7 +235,7 @@ static int read_gateways(const struct command_line *line, struct session *sessio
     const struct directory_node *node = directory_find(&session->directory, &session->trust.node);
     if (command_line_has(line, "gateway"))
         webhook->gateways = NULL;
-    else if (!webhook->gateways && node)
+    else if (!webhook->gateways && node && !session->client.is_elsewhere) // a host can claim to be any node
         webhook->gateways = node->name;
     for (size_t i = 0; (typed = command_line_find_nth(line, "gateway", i)); i++) {
         RETURN_IF_ERROR(nodes_find(session, typed, &node));

@@ -9,6 +9,7 @@
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_data.h"
 #include "node/cli/client/run_ref.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
@@ -21,6 +22,7 @@
 #include "node/ledger/run_outcome.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,6 +65,43 @@ static int check_outcome(const struct repeat *repeat)
                          (unsigned long long)run->count, job, from, until);
 }
 
+// Only the agent says to which job a run id belongs. `named` is the job that the user has typed, or NULL.
+static int check_job(const struct repeat *repeat, const char *named)
+{
+    char job[NAME_JOB_SIZE];
+    if (named) {
+        RETURN_IF_ERROR(job_view_name(named, job));
+        if (strcmp(repeat->run->job, job) != 0)
+            return print_failure(
+                "the agent returned a run of %s instead of %s; check the name, or do not trust it",
+                repeat->job, named);
+    } else if (repeat->session.client.is_elsewhere) {
+        print_notice("the host says that this is a run of %s", repeat->job);
+        if (!gate_ask("run that job?"))
+            return print_failure("nothing was signed; name the job that you mean with --job");
+    }
+    return COMMAND_DONE;
+}
+
+// The agent lists the tasks, so it could add nodes to those that the user or the old request has named.
+static int check_targets(struct repeat *repeat, const char *only)
+{
+    const struct run_request *request = &repeat->request, *old = &repeat->old;
+    const bool is_listed = old->target_count || transient_has_prefix(request->name, TRANSIENT_EXEC_LISTED);
+    const struct directory_node *named = NULL;
+    if (only) {
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+        RETURN_IF_ERROR(nodes_find(&repeat->session, only, &named));
+    }
+    for (size_t i = 0; i < request->target_count; i++)
+        if (named ? !node_id_equal(&request->targets[i], &named->id)
+                  : is_listed && !node_id_is_among(&request->targets[i], old->targets, old->target_count))
+            return print_failure("the agent lists a task of %s on node %s, which was not asked for; use "
+                                 "`katydid run %s --on NODE`",
+                                 repeat->job, print_hex(&request->targets[i], 4).text, repeat->job);
+    return COMMAND_DONE;
+}
+
 static int find_run(struct repeat *repeat, const char *typed)
 {
     struct client *client = &repeat->session.client;
@@ -86,9 +125,8 @@ static int find_run(struct repeat *repeat, const char *typed)
     repeat->typed = run->has_run
                         ? arena_text_format(&repeat->arena, "%s", print_hex(&run->run, RUN_ID_SIZE).text)
                         : typed;
-    if (!ref.run[0] && strcmp(run->job, ref.job) != 0)
-        return print_failure("the agent returned a run of %s instead of %s; do not trust it", repeat->job,
-                             typed);
+    const char *named = command_line_find(repeat->session.signer.line, "job");
+    RETURN_IF_ERROR(check_job(repeat, named || ref.run[0] ? named : typed));
     return check_outcome(repeat);
 }
 
@@ -239,6 +277,7 @@ int commands_retry(const struct command_line *line)
         request->targets = repeat.targets;
         request->target_count = repeat.target_count;
     }
+    RETURN_IF_ERROR(check_targets(&repeat, command_line_find(line, "on")));
     if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
         return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
                              repeat.job, RUN_REQUEST_OVERRIDE_SIZE_MAX);

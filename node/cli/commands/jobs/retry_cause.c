@@ -12,6 +12,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/core/event.h"
 #include "node/core/jobs/causes/member_change_hash.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -210,13 +211,57 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     return COMMAND_DONE;
 }
 
+// Returns true if a node on which `job` may run has signed the result.
+static bool is_from_executor(const struct session *session, const struct job_view *job, struct bytes record)
+{
+    struct envelope envelope;
+    struct record_id id;
+    if (!job->row || gate_origin_of_job(&session->trust, &job->signed_).is_outdated ||
+        envelope_parse(record, &envelope))
+        return false;
+    const struct directory_node *node = directory_find(&session->directory, &envelope.signer);
+    return node && !node->is_revoked && !node->has_lost_name && !nodes_is_outdated(session, node) &&
+           directory_node_is_selected(node, &job->signed_.definition) &&
+           envelope_verify(&envelope, &session->trust.log.fleet, &node->key, &id) == 0;
+}
+
+// The runner does not check the inputs and files of a request, so this does, and asks if it cannot.
+static int pass_result(struct repeat *repeat, const struct upstream_run *upstream,
+                       const struct event_row *row, bool takes_values)
+{
+    CLEANUP(job_view_close) struct job_view job = {0};
+    struct session *session = &repeat->session;
+    RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(job_view_open_or_none(&session->client, &session->trust, upstream->job, &job));
+    // Any peer may sign the list of the files of several tasks.
+    const bool has_tasks =
+        job.signed_.definition.spread == DEFINITION_SPREAD_ALL || job.signed_.definition.fanout.kind;
+    const bool takes_files =
+        session->view.signed_.definition.files.takes_upstream && upstream->files.size_bytes && !has_tasks;
+    struct gate_origin origin = {.author = "no node that is known to run that job"};
+    origin.is_unproven = (takes_files && !content_ref_equal(&upstream->files, &row->is.result.files)) ||
+                         ((takes_values || takes_files) && !is_from_executor(session, &job, row->envelope));
+    snprintf(origin.subject, sizeof origin.subject, "a result of %s", name_short_job(upstream->job));
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (size_t i = 0; i < repeat->request.variable_count; i++)
+        buffer_add_format(&text, "  variable  %s\n", repeat->variables[i]);
+    if (takes_files)
+        buffer_add_format(&text, "  files     %s\n", print_hex(&upstream->files.hash, HASH_SIZE).text);
+    origin.id.hash = hash_tagged("katydid-retry-inputs", buffer_view(&text));
+    return gate_pass(session->signer.line, &origin, buffer_view(&text));
+}
+
 // Passes the values that the job takes from an upstream run. The runner denies the run if one is missing.
 static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstream)
 {
     const struct definition *definition = &repeat->session.view.signed_.definition;
     const struct result_query query = {upstream->job, upstream->listed_ms, .run = &upstream->run};
-    const struct bytes values = definition->input_count
-                                    ? result_fetch_field(&repeat->session.client, &query, &repeat->arena)
+    const size_t known_count = repeat->request.variable_count;
+    struct event_row row = {0};
+    if (!definition->input_count && !definition->files.takes_upstream)
+        return COMMAND_DONE;
+    const struct bytes values = result_fetch(&repeat->session.client, &query, &repeat->arena, &row)
+                                    ? row.is.result.values
                                     : (struct bytes){0};
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct definition_input *input = &definition->inputs[i];
@@ -230,7 +275,7 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
         repeat->variables[repeat->request.variable_count++] = arena_text_format(
             &repeat->arena, "%s=%.*s", input->variable, (int)value.size, (const char *)value.data);
     }
-    return COMMAND_DONE;
+    return pass_result(repeat, upstream, &row, repeat->request.variable_count > known_count);
 }
 
 static int copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
