@@ -235,6 +235,7 @@
     FIELD(2, U64, incarnation, NULL) \
     FIELD(3, U64, version, NULL) \
     FIELD(5, BYTES, definition, NULL, LIMIT_RECORD_SIZE_MAX) /* the envelope; clients must verify it */ \
+    FIELD(1200, BYTES, deletion, NULL, LIMIT_RECORD_SIZE_MAX) /* its envelope, in place of a definition */ \
     /* The envelopes of conflicting edits and of pauses */ \
     FIELD(11, BLOBS, conflicts, NULL, conflict_count, CONTROL_RECORD_COUNT_MAX, LIMIT_RECORD_SIZE_MAX) \
     FIELD(12, BLOBS, pauses, NULL, pause_count, CONTROL_RECORD_COUNT_MAX, LIMIT_RECORD_SIZE_MAX) \

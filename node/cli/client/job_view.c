@@ -27,13 +27,19 @@ static int verify_reply(const struct client *client, const struct trust *trust,
     const struct control_job *row = &ret_view->reply.is.job;
     snprintf(ret_view->job, sizeof ret_view->job, "%s", row->job);
     if (row->definition.size == 0 && !incarnation_exists(row->incarnation)) {
+        if (!trust_proves_incarnation(trust, row->job, row->deletion, row->incarnation))
+            return print_failure("the agent says that %s was removed, but shows no signed deletion; upgrade "
+                                 "it, or use another node",
+                                 name_short_job(row->job));
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
     struct definition *job = &ret_view->signed_.definition;
     if (trust_open_definition(trust, row->job, row->definition, &ret_view->signed_) != COMMAND_DONE) {
         *job = (struct definition){.incarnation = row->incarnation};
-        if (!client->needs_only_names || !name_split_job(row->job, job->namespace_name, job->name))
+        if (!client->needs_only_names ||
+            !trust_proves_incarnation(trust, row->job, row->definition, row->incarnation) ||
+            !name_split_job(row->job, job->namespace_name, job->name))
             return COMMAND_FAILED;
     } else if (!transient_is_job(job->name)) {
         seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name), job->stamp);

@@ -238,6 +238,20 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
     return require_labels(job, &scope->labels, arena, &definition->where);
 }
 
+bool sign_is_crafted(uint64_t incarnation)
+{
+    return incarnation > stamp_of_wall_ms(clock_wall_ms());
+}
+
+int sign_check_incarnation(const char *name, uint64_t incarnation)
+{
+    if (!sign_is_crafted(incarnation))
+        return COMMAND_DONE;
+    return print_failure("the last record of %s was crafted to use up that name; `katydid history` names its "
+                         "key, and `katydid key revoke` frees the name",
+                         name);
+}
+
 uint64_t sign_stamp(struct signer *signer)
 {
     return stamp_next(&signer->stamps, clock_wall_ms());
@@ -316,6 +330,7 @@ static int draft_definition(const struct signer *signer, struct definition *defi
                             const struct gate_origin *origin, struct buffer *out)
 {
     assert(!out->size);
+    RETURN_IF_ERROR(sign_check_incarnation(definition->name, definition->incarnation));
     struct gate_origin source = *origin;
     source.is_adopted = !node_id_is_zero(&source.key) && !node_id_equal(&source.key, &signer->operator_->id);
     if (source.is_adopted) {

@@ -84,4 +84,10 @@ int sign_put(struct client *client, const struct trust *trust, const struct byte
 // Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
 void sign_print(const struct bytes *records, size_t count);
 
+// Returns true if only a crafted record can have brought a job or secret to this incarnation. Following it
+// with the user's signature could use up the name for good. The bound is the present stamp, which grows, so
+// no signed number ever reaches it.
+bool sign_is_crafted(uint64_t incarnation);
+int sign_check_incarnation(const char *name, uint64_t incarnation) WARN_UNUSED; // fails in that case
+
 #endif

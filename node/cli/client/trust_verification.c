@@ -7,11 +7,13 @@
 #include <unistd.h>
 
 #include "crdt/root_keys.h"
+#include "crdt/table_record.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "proto/record/incarnation.h"
 
 static int read_pin_in(const char *path, struct pin *ret_pin)
 {
@@ -309,4 +311,28 @@ void trust_close_pause(struct trust_pause *pause)
 {
     arena_deinit(&pause->arena);
     *pause = (struct trust_pause){0};
+}
+
+bool trust_proves_incarnation(const struct trust *trust, const char *job, struct bytes envelope,
+                              uint64_t incarnation)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const bool exists = incarnation_exists(incarnation);
+    struct table_record_fields fields;
+    struct verified record;
+    char name[NAME_JOB_SIZE];
+    if (!exists && !envelope.size)
+        return !incarnation || !trust->log.min_version;
+    if (verify(trust, job, envelope, exists ? ENVELOPE_DEFINITION : ENVELOPE_DELETE, &record) !=
+            COMMAND_DONE ||
+        table_record_read(&record.envelope, &arena, &fields))
+        return false;
+    struct permission_request request = table_record_request(&fields);
+    request.record = &record.id.hash;
+    name_join_job(fields.namespace_name, fields.name, name);
+    // Version 1.1.0 stored some definitions without permission, which must be removable.
+    const bool is_valid =
+        (exists && !trust->log.min_version) ||
+        permission_is_accepted(permission_check(&trust->log, &record.envelope.signer, &request));
+    return is_valid && !fields.is_secret && strcmp(name, job) == 0 && fields.incarnation == incarnation;
 }

@@ -81,4 +81,10 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
                      struct trust_pause *ret) WARN_UNUSED;
 void trust_close_pause(struct trust_pause *pause);
 
+// Returns true if `envelope`, a definition or a deletion, shows that `job` has reached this incarnation. A
+// record with a higher one would outrank all later changes. Agents before 1.1.1 send no deletion, so a fleet
+// without a minimum version needs none.
+bool trust_proves_incarnation(const struct trust *trust, const char *job, struct bytes envelope,
+                              uint64_t incarnation);
+
 #endif

@@ -11,8 +11,8 @@ import fleet_case
 import needs
 import store_files
 
-DEFINITION, PAUSE, REQUEST = 0x20, 0x21, 0x23  # the field numbers below are those of proto/record/*.proto
-PUT_RECORDS, RECORDS_FIELD, WORKERS_FIELD = 4, 4, 430
+DEFINITION, PAUSE, DELETE, REQUEST = 0x20, 0x21, 0x22, 0x23  # the field numbers below are those of proto/record/*.proto
+RECORDS_FIELD, WORKERS_FIELD = 4, 430
 
 
 def tasks(kind):
@@ -33,8 +33,8 @@ class Forgery(fleet_case.FleetCase):
         self.node = self.fleet.first_node()
         self.key_file, self.stamp = f"{self.fleet.keys}/operator.key", 0
 
-    def put(self, kind, fields, *stamp_fields):
-        """Signs and submits a record, and returns its id."""
+    def sign(self, kind, fields, *stamp_fields):
+        """Returns a signed record and its id."""
         import nacl.signing
         self.stamp = max(self.stamp + 1, int(time.time() * 1000) << 16)
         key = dict(line.split() for line in pathlib.Path(self.key_file).read_text().splitlines())
@@ -43,9 +43,13 @@ class Forgery(fleet_case.FleetCase):
         signed = b"katydid-signed-1\0" + head + fleet_id + public + body
         record = (head + hashlib.blake2b(b"katydid-key-1\0" + public, digest_size=32).digest()[:16] +
                   nacl.signing.SigningKey(seed).sign(signed).signature + len(body).to_bytes(4, "little") + body)
+        return record, hashlib.blake2b(signed, digest_size=32).digest()
+
+    def put(self, *content):
+        record, record_id = self.sign(*content)
         with contextlib.closing(control.Client(self.node)) as client:
-            self.assertEqual(client.ask(encode({1: PUT_RECORDS, RECORDS_FIELD: record})), (0, ""))
-        return hashlib.blake2b(signed, digest_size=32).digest()
+            self.assertEqual(client.ask(encode({1: control.PUT_RECORDS, RECORDS_FIELD: record})), (0, ""))
+        return record_id
 
     def define(self, name, fields):
         return self.put(DEFINITION, {1: b"main", 2: name, 3: 1, 4: 1, 7: 1, 9: 1, 21: b"UTC", 31: b"true",
@@ -108,6 +112,18 @@ class Forgery(fleet_case.FleetCase):
         peer.add("later", "--node", "worker", "--", "true")
         peer.run("run", "later", "--wait")
         worker.run("show", name.decode(), status=fleet.NOT_FOUND)
+
+    def test_no_command_follows_a_record_that_uses_up_a_name(self):
+        self.define(b"job", {})
+        self.node.run("rm", "job")
+        number = 2 ** 63 - 4
+        job = encode({1: b"main/job", 2: number, 1200: self.sign(DELETE, {1: b"main", 2: b"job", 3: number, 5: 1}, 4)[0]})
+
+        def change(_, reply):
+            return encode(control.fields(reply) | {12: job}) if 12 in control.fields(reply) else reply
+
+        with control.proxy(self.node, lambda _: None, change):
+            self.assertIn("key revoke", self.node.run("add", "job", *fleet.USER, "--", "true", status=fleet.FAILED).stderr)
 
     def test_resume_reports_the_pauses_that_it_has_left(self):
         self.define(b"job", {})

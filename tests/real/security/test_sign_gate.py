@@ -7,6 +7,7 @@ import select
 import shutil
 import subprocess
 
+import control
 import fleet
 import fleet_case
 import needs
@@ -225,6 +226,22 @@ class Gate(fleet_case.FleetCase):
     def test_deletion_by_someone_else(self):
         self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
         self.node.run("revert", "job", *self.refused("first", "revert", "job"))
+
+    def test_agent_cannot_raise_the_incarnation(self):
+        requests = []
+
+        def raised(number):
+            job = control.field(1, b"main/job")
+            return control.proxy(self.node, requests.append, lambda _, reply: reply.replace(job + control.field(2, number), job + control.field(2, number + 8))
+                                 .replace(b"first", b"other"))
+
+        with raised(1):
+            self.node.run("rm", "job", status=fleet.FAILED)
+        self.assertNotIn(control.PUT_RECORDS, [request[1] for request in requests])
+        self.node.run("rm", "job")
+        with raised(2):
+            self.assertIn("no signed deletion", self.node.run("add", "job", *fleet.USER, "--", "true", status=fleet.FAILED).stderr)
+        self.node.add("job", "--", "true")
 
     def test_outdated_recipients(self):
         node = self.node

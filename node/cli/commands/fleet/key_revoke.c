@@ -339,7 +339,8 @@ static int collect_secrets(struct revoking *revoking)
         const struct secret secret = *table_job_secret(entry);
         const struct permission_request request = permission_for_secret(&secret);
         // A secret that reduced permissions had disabled stays disabled.
-        if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX)
+        if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX ||
+            sign_is_crafted(secret.incarnation))
             continue;
         const struct secret_name name = secrets_name(secret.namespace_name, secret.name);
         // `secret set` trusts the selection of a record whose signer is among its recipients.

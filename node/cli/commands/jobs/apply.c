@@ -317,6 +317,7 @@ static int plan_removal(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
+    RETURN_IF_ERROR(sign_check_incarnation(name_short_job(view->job), definition->incarnation));
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
     step->was_service = definition_is_service(definition);

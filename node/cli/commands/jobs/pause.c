@@ -13,7 +13,6 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time_parser.h"
-#include "node/ledger/definition_validator.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
@@ -255,9 +254,7 @@ static int remove_job(struct change *change, const struct job_view *view)
 {
     struct session *session = &change->session;
     const struct definition *definition = &view->signed_.definition;
-    if (definition->incarnation == INT64_MAX)
-        return print_failure("%s: %s", name_short_job(view->job),
-                             reason_text(validator_check(definition).packed).text);
+    RETURN_IF_ERROR(sign_check_incarnation(name_short_job(view->job), definition->incarnation));
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&session->signer)};

@@ -135,6 +135,7 @@ static int remove_secret(struct secret_command *command)
         return print_failure(
             "secret %s is used by %s, whose runs would be denied; add --yes to delete it anyway", name,
             job_names);
+    RETURN_IF_ERROR(sign_check_incarnation(name, command->entry->incarnation));
     struct removal removal = {.incarnation = command->entry->incarnation + 1,
                               .stamp = sign_stamp(&session->signer),
                               .is_secret = true};

@@ -69,7 +69,8 @@ static int draft_sign(struct draft *draft, struct session *session)
     CLEANUP(wipe_key) struct dh_secret own = keystore_decryption_key(&session->signer.key);
     struct secret_reader readers[SECRET_NODE_COUNT_MAX + 1] = {
         {session->signer.operator_->id, dh_public_of(&own)}};
-    if (draft->secret.version > INT64_MAX || draft->secret.incarnation > INT64_MAX)
+    RETURN_IF_ERROR(sign_check_incarnation(draft->name.text, draft->secret.incarnation));
+    if (draft->secret.version > INT64_MAX)
         return print_failure("secret %s has used up its version numbers; choose another name",
                              draft->name.text);
     for (size_t i = SECRET_NODE_COUNT_MAX; i < nodes->count; i++)

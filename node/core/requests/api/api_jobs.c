@@ -224,7 +224,7 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
     return NULL;
 }
 
-// Tells the client that the job was deleted. The reply includes the deletion's incarnation number, which
+// Tells the client that the job was deleted. The reply includes the deletion, whose incarnation number
 // distinguishes jobs that reuse a name. A new job of the same name must use a higher number.
 static void reply_deleted(struct api *api, uint64_t client, const char *name)
 {
@@ -233,6 +233,9 @@ static void reply_deleted(struct api *api, uint64_t client, const char *name)
         return;
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB,
                                   .is.job = {.job = name, .incarnation = row->incarnation}};
+    for (const struct table_record *record = row->records; record; record = record->next)
+        if (record->kind == TABLE_RECORD_DELETE && record->is_live)
+            reply.is.job.deletion = table_record_bytes(record);
     answer_reply(api->answers, client, &reply);
 }
 

@@ -3,6 +3,7 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "crdt/record_queue.h"
@@ -53,7 +54,8 @@ static void reply_jobs(struct api *api, uint64_t client, const struct node_id *s
     for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
-            if (record->is_live && node_id_equal(&by, signer) && record->incarnation < INT64_MAX / 2)
+            if (record->is_live && node_id_equal(&by, signer) &&
+                record->incarnation < stamp_of_wall_ms(api->self->wall_ms))
                 reply_header(api, client, &record->id, record);
         }
 }
@@ -66,7 +68,7 @@ static void reply_outlines(struct api *api, uint64_t client, const struct node_i
         char name[NAME_JOB_SIZE];
         struct record_id id;
         table_job_get_name(job, name);
-        if (node_id_equal(&by, signer) && job->incarnation < INT64_MAX / 2 &&
+        if (node_id_equal(&by, signer) && job->incarnation < stamp_of_wall_ms(api->self->wall_ms) &&
             completions_may_reach_worker(api->ingest->sources, name) &&
             outlines_find(api->self, job, &id) == OUTLINES_VALID)
             reply_header(api, client, &id, job->active);
