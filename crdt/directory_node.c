@@ -293,3 +293,19 @@ void directory_node_update(struct directory_node *node, const struct authority_l
     node->trusted_until_ms = authority_log_find_revocation(log, &node->id) ? 0 : trusted_until_ms(node);
     node->is_revoked = node->trusted_until_ms != INT64_MAX;
 }
+
+struct directory_node directory_node_at(const struct directory_node *node, int64_t at_ms)
+{
+    struct directory_node then = *node;
+    const struct labels *labels = node->admission ? &node->admission->invite->body.invite.labels : NULL;
+    bool has_changed = false;
+    for (const struct directory_record *record = node->records; record; record = record->next) {
+        if (record->kind != ENVELOPE_NODE)
+            continue;
+        has_changed = labels && record->body.node.at_ms > at_ms;
+        labels = has_changed ? labels : &record->body.node.labels;
+    }
+    if (has_changed)
+        then.labels = *labels;
+    return then;
+}

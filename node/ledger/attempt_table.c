@@ -251,7 +251,9 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->definition = result->definition;
         attempt->files = result->files.size_bytes ? result->files : attempt->files;
         attempt->has_failed_collection |= collection_failure_find(result->reason) != NULL;
-        attempt->awaits_nodes |= reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES;
+        if (reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES)
+            attempt->awaited_total =
+                (uint16_t)MIN_OF(MAX_OF(reason_number(result->reason, "total"), 1), LIMIT_MEMBER_COUNT_MAX);
         attempt->waived_count = (uint8_t)result->waived_count;
         attempt->started_ms = MAX_OF(attempt->started_ms, ledger_result_started_ms(result, i));
         attempt->has_started |= result->started_ms != 0;
@@ -408,7 +410,7 @@ static bool is_settled(const struct attempts_row *due, int64_t before_ms)
     const struct attempt *open = attempts_open_above(due, ended ? ended->number : 0);
     bool waits =
         open && open->number > 1 && due->skip == LEDGER_OPEN && OWN(due, status) < LEDGER_OK &&
-        due->settled_ms > before_ms - (ended && ended->awaits_nodes ? LIMIT_ROLLOUT_MS_MAX : RETRY_KEEP_MS);
+        due->settled_ms > before_ms - (ended && ended->awaited_total ? LIMIT_ROLLOUT_MS_MAX : RETRY_KEEP_MS);
     return !waits && OWN(due, status) != LEDGER_OPEN && !attempts_find_fanout(due);
 }
 

@@ -55,10 +55,10 @@ struct attempt {
     uint32_t dispatch_number; // on the executor: the highest number of a START for the attempt
     // On the owner: attempt_table.takeover when it began to wait for the offline executor's word, or 0
     uint32_t awaited_in;
-    uint8_t waived_count;       // from the result, or else the claim (retry_backoff.h)
-    uint8_t loss;               // enum attempts_loss
-    bool awaits_nodes;          // the result is that of a rollout that goes on when offline nodes return
-    bool has_started;           // the result shows that the command was started
+    uint8_t waived_count;   // from the result, or else the claim (retry_backoff.h)
+    uint8_t loss;           // enum attempts_loss
+    uint16_t awaited_total; // all nodes of a rollout whose result says that it waits for offline ones; or 0
+    bool has_started;       // the result shows that the command was started
     bool has_failed_collection; // so `files` lacks some or all of what the command has left
     bool is_assigned;  // this is the occurrence's latest attempt that was sent to this node for execution
     bool is_deferred;  // on the owner: the executor waits for the next START

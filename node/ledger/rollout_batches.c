@@ -15,7 +15,7 @@ static int64_t last_claimed_ms(const struct attempts_row *task)
 const struct attempt *rollout_last_stop(const struct attempts_row *parent)
 {
     for (size_t i = parent->attempt_count; i-- > 0;)
-        if (parent->attempts[i].status != LEDGER_OPEN && !parent->attempts[i].awaits_nodes)
+        if (parent->attempts[i].status != LEDGER_OPEN && !parent->attempts[i].awaited_total)
             return &parent->attempts[i];
     return NULL;
 }
@@ -58,13 +58,13 @@ struct rollout rollout_of(const struct attempt_table *table, const struct defini
 bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms)
 {
     const struct attempt *stop = attempts_last_ended(parent);
-    return stop && !stop->awaits_nodes && resumed_ms <= stop->ended_ms;
+    return stop && !stop->awaited_total && resumed_ms <= stop->ended_ms;
 }
 
 bool rollout_awaits_nodes(const struct attempts_row *parent)
 {
     const struct attempt *ended = attempts_last_ended(parent);
-    return ended && ended->awaits_nodes;
+    return ended && ended->awaited_total;
 }
 
 bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms)

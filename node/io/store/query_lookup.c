@@ -242,18 +242,21 @@ static int gather_series(struct result_set *set, const struct series *series)
     return count_work(set, statement, result_set_gather(set, statement));
 }
 
-static int is_ok(struct result_set *set, const struct series *series, bool *ret_ok)
+enum success { SUCCESS_NONE, SUCCESS_FIRST_ROUND = 1, SUCCESS_REPAIRED = 2 }; // as selected below
+
+static int find_success(struct result_set *set, const struct series *series, enum success *ret)
 {
     static const char sql[] =
         SERIES_SELECT("1", e, "?5",
                       SERIES_IS
                       "AND" SERIES_NEAR
                       "AND " SCHEMA_IS_OK) "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
-                                           "AND" SERIES_FAR "AND " SCHEMA_IS_OK " UNION ALL SELECT 1" ROUNDS
+                                           "AND" SERIES_FAR "AND " SCHEMA_IS_OK " UNION ALL SELECT 2" ROUNDS
                                            "AND target = ?5 AND " SCHEMA_IS_OK " LIMIT 1";
     sqlite3_stmt *statement = prepare_series(set, sql, series);
     int outcome;
-    *ret_ok = database_next(set->database, statement, &outcome);
+    *ret = database_next(set->database, statement, &outcome) ? (enum success)sqlite3_column_int(statement, 0)
+                                                             : SUCCESS_NONE;
     sqlite3_reset(statement);
     return count_work(set, statement, outcome);
 }
@@ -320,12 +323,14 @@ static int64_t until_of(const struct effect_query *query)
 static int list(struct result_set *set, struct walk *walk, const struct series *item,
                 const struct series *series)
 {
-    bool ok = false;
-    int outcome =
-        walk->query->failed && run_target_of(&item->first.target) != RUN_ANY_NODE ? is_ok(set, item, &ok) : 0;
-    if (!outcome && !ok && walk->query->failed)
-        outcome = is_ok(set, series, &ok);
-    if (outcome || ok || walk->listed_count++ == walk->query->limit)
+    enum success success = SUCCESS_NONE;
+    int outcome = walk->query->failed && run_target_of(&item->first.target) != RUN_ANY_NODE
+                      ? find_success(set, item, &success)
+                      : 0;
+    if (!outcome && !success && walk->query->failed)
+        outcome = find_success(set, series, &success);
+    // A former replica may know only the failure, so a repair is sent too, beside the limit.
+    if (outcome || success == SUCCESS_FIRST_ROUND || (!success && walk->listed_count++ == walk->query->limit))
         return outcome;
     walk->time_count += series->last_ms != walk->oldest_ms;
     walk->oldest_ms = series->last_ms;

@@ -32,6 +32,15 @@ class Rounds(fleet_case.FleetCase):
         self.gate = self.fleet.path("gate")
         self.await_gate = f"until test -e {self.gate}; do sleep 0.05; done"
 
+    def test_rollout_is_not_repaired_by_another_node(self):
+        node = self.node
+        node.add("roll", "--rolling", "1", "--shell", IS_RETRY)
+        node.run("run", "roll", "--wait", status=fleet.FAILED)
+        self.fleet.join("two", node)
+        node.run("set", "roll", "--not-node", "one")
+        self.assertIn("a run of its own", node.run("retry", "roll", "--wait").stderr)
+        self.assertEqual(outcomes(node, "roll"), ["ok", "failed"])
+
     def test_older_run_does_not_clear_a_newer_failure(self):
         node = self.node
         for job, options, start in ("manual", (), "run"), ("each", EACH, "emit"), ("cut", ("--shards", "2"), "emit"):

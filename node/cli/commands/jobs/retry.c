@@ -19,6 +19,7 @@
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
@@ -212,6 +213,24 @@ static int64_t find_order_ms(const struct repeat *repeat)
     return order_ms;
 }
 
+// Returns true if a node on which the rollout has not succeeded is no longer selected, so that no round can
+// repair it.
+static bool has_lost_node(const struct repeat *repeat)
+{
+    const struct session *session = &repeat->session;
+    int64_t count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        const struct control_run *task = FIND_BY(repeat->tasks.rows, repeat->tasks.count, target, &node->id);
+        const bool can_run =
+            !node->is_revoked && directory_node_is_selected(node, &session->view.signed_.definition);
+        if (task && task->status != LEDGER_OK && !can_run)
+            return true;
+        count += task || (can_run && directory_node_joined_ms(node) <=
+                                         MAX_OF(repeat->run->due_ms, repeat->run->ended_ms));
+    }
+    return !nodes_are_partial(session) && count < reason_number(repeat->run->reason, "total");
+}
+
 // Makes the request a further round of the run, or says why it is a run of its own.
 static int name_round(struct repeat *repeat, bool is_per_node)
 {
@@ -223,10 +242,15 @@ static int name_round(struct repeat *repeat, bool is_per_node)
         return print_failure("node %s is older than 1.2, and would not count a retry for that run of %s; "
                              "upgrade it, or use `katydid run %s --on NODE`",
                              old, repeat->job, repeat->job);
-    if (old[0] || (was_per_node ? !is_per_node : is_per_node && run->has_run)) {
+    const bool is_rollout = repeat->session.view.signed_.definition.fanout.kind == SPREAD_ROLLING;
+    if (is_rollout)
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+    const bool has_other_spread = was_per_node ? !is_per_node : is_per_node && run->has_run;
+    if (old[0] || has_other_spread || (is_rollout && has_lost_node(repeat))) {
         print_notice("this retry is listed as a run of its own, because %s",
-                     old[0] ? print_format("node %s is older than 1.2", old).text
-                            : "the job's --spread has changed");
+                     old[0]             ? print_format("node %s is older than 1.2", old).text
+                     : has_other_spread ? "the job's --spread has changed"
+                                        : "the job no longer selects a node that has not succeeded");
         return COMMAND_DONE;
     }
     repeat->request.root = control_run_next_round(run);

@@ -3,14 +3,12 @@
 #include "node/core/jobs/causes/job_completions.h"
 
 #include "crdt/hlc_stamp.h"
-#include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/run_outcome.h"
-#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 
@@ -38,15 +36,11 @@ bool completions_is_final(const struct trigger_sources *sources, const struct co
                                                        .ended_ms = item->result.ended_ms});
 }
 
-bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
-                             const struct completions_item *item)
+bool completions_is_followed(const struct job *downstream, const struct completions_item *item)
 {
-    const struct job *job =
-        downstream->spec.is_per_node ? jobs_find(sources->jobs, item->occurrence.job) : NULL;
     if (run_target_of(&item->occurrence.target) != RUN_ANY_NODE)
         return downstream->spec.is_per_node;
-    return !job || !job->row || !job->spec.is_per_node ||
-           !jobs_runs_on(sources->jobs, job, &sources->self->id);
+    return !downstream->spec.is_per_node || !item->had_own_task;
 }
 
 static bool is_named(const struct definition *definition, const char *downstream, const char *job,
@@ -75,7 +69,7 @@ static void init_span(struct completions_view *view, const struct trigger_source
     for (size_t i = span.first; i < span.end; i++) {
         const struct completions_item *item = store->items[i];
         bool of_hook = completions_is_hook(sources, item->occurrence.job);
-        if (!completions_is_final(sources, item) || !completions_is_followed(sources, job, item) ||
+        if (!completions_is_final(sources, item) || !completions_is_followed(job, item) ||
             item->result.ended_ms < earliest_ms ||
             !is_named(replaced ? replaced : jobs_definition(sources->jobs, job), job->name,
                       item->occurrence.job, of_hook))
@@ -120,7 +114,7 @@ void completions_view_init_cause(struct completions_view *view, const struct tri
         end--;
     // A success is the last word on its run, whereas a failure may be one of several attempts
     const bool is_enough = end && store->items[end - 1]->result.status == LEDGER_OK &&
-                           completions_is_followed(sources, job, store->items[end - 1]);
+                           completions_is_followed(job, store->items[end - 1]);
     init_span(view, sources, job, NULL,
               is_enough ? (struct span){end - 1, end} : (struct span){0, store->count});
 }
@@ -177,51 +171,4 @@ struct ledger_root completions_derive_root(const struct upstream_trigger *of,
             root.request = request;
     }
     return root;
-}
-
-struct walk { // a breadth-first search
-    const struct jobs *jobs;
-    const struct node_id *node;
-    const struct job **queue; // owned
-    size_t count, capacity;
-};
-
-static void visit(struct walk *walk, const struct job *job)
-{
-    for (size_t i = 0; i < walk->count; i++)
-        if (walk->queue[i] == job)
-            return;
-    if (job && job->row && job->spec.is_per_node && jobs_runs_on(walk->jobs, job, walk->node))
-        *APPEND(walk->queue, walk->count, walk->capacity) = job;
-}
-
-static void visit_upstream(struct walk *walk, const struct job *job, const struct definition_trigger *trigger)
-{
-    const struct jobs *jobs = walk->jobs;
-    for (size_t i = 0; i < trigger->job_count; i++) {
-        visit(walk, jobs_find(jobs, trigger->jobs[i]));
-        for (size_t k = 0; strpbrk(trigger->jobs[i], "*?") && k < jobs->count; k++)
-            if (upstream_is_named(trigger, job->name, jobs->items[k]->name, jobs->items[k]->spec.is_hook))
-                visit(walk, jobs->items[k]);
-    }
-}
-
-const struct job *completions_find_origin(const struct jobs *jobs, const struct job *job,
-                                          const struct definition_trigger *trigger,
-                                          const struct node_id *node, const struct job *wanted)
-{
-    struct walk walk = {jobs, .node = node};
-    const struct job *origin = NULL;
-    visit_upstream(&walk, job, trigger);
-    for (size_t next = 0; !origin && next < walk.count; next++) {
-        const struct definition *step = jobs_definition(jobs, walk.queue[next]);
-        if (wanted ? walk.queue[next] == wanted
-                   : due_count_kind(step, DEFINITION_FILE) || due_count_kind(step, DEFINITION_STREAM) ||
-                         due_count_kind(step, DEFINITION_BOOT))
-            origin = walk.queue[next];
-        for (size_t i = 0; i < step->trigger_count; i++)
-            visit_upstream(&walk, walk.queue[next], &step->triggers[i]);
-    }
-    free(walk.queue);
-    return origin;
 }

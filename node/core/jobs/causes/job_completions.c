@@ -357,6 +357,27 @@ uint64_t completions_origin_of(const char *upstream)
     return short_hash(key, bytes_of_text(upstream)) | 1;
 }
 
+// Returns true if this node runs the item's job as one of all nodes, or did before an edit, a deletion or new
+// labels.
+static bool had_own_task(const struct trigger_sources *sources, const struct completions_item *item)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct table_record *record =
+        table_find_record(&sources->self->table, &(struct record_id){item->definition});
+    const struct directory_node *self = directory_find(&sources->self->directory, &sources->self->id);
+    const struct job *job = jobs_find_present(sources->jobs, item->occurrence.job);
+    struct definition version;
+    if (!self)
+        return false;
+    if (job && job->spec.is_per_node && directory_node_is_selected(self, jobs_definition(sources->jobs, job)))
+        return jobs_runs_on(sources->jobs, job, &self->id);
+    if (!item->is_summary || !record ||
+        definition_decode(table_record_envelope(record).body, &arena, &version))
+        return false;
+    const struct directory_node then = directory_node_at(self, item->result.ended_ms);
+    return directory_node_is_selected(&then, &version);
+}
+
 static void add_item(struct trigger_sources *sources, const struct event_row *row,
                      const struct completions_item *fields)
 {
@@ -401,7 +422,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
             is_named |= strcmp(pattern, upstream) == 0;
         if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
             downstream->job->ownership.role == OWNER_STATE_OWNER &&
-            completions_is_followed(sources, downstream->job, fields))
+            completions_is_followed(downstream->job, fields))
             event_log_add(sources->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
                           ledger_status_text(fields->result.status));
     }
@@ -512,6 +533,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
     const bool is_task = run_target_of(&fields.occurrence.target) != RUN_ANY_NODE;
     if (is_task && !add_task(sources, row))
         return;
+    fields.had_own_task = !is_task && had_own_task(sources, &fields);
     if (fields.is_summary && fields.result.status == LEDGER_OK) // any other outcome may still rise
         summaries_open(sources->self, fields.occurrence)->is_done = true;
     log_not_triggered(sources, &fields);

@@ -60,6 +60,7 @@ struct completions_item {
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
     bool is_summary;        // the result of a whole run of a per-node job
+    bool had_own_task;      // this node was among that job's nodes
     bool is_first_upload;   // see completions_is_first_upload()
     bool is_recalled; // an old result that was read for a join; it can complete a key, but triggers nothing
 };
@@ -142,12 +143,6 @@ void completions_wake(struct trigger_sources *sources, const char *job);
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 
-// Follows the tasks of `node` upstream from `trigger` of `job`, through the jobs on every node that it runs.
-// Returns `wanted` if that is among them; if it is NULL, the nearest with a trigger that fires on one node,
-// like a file. Otherwise returns NULL.
-const struct job *completions_find_origin(const struct jobs *jobs, const struct job *job,
-                                          const struct definition_trigger *trigger,
-                                          const struct node_id *node, const struct job *wanted);
 // Returns true if the job with this name exists and is a hook (upstream_fan_in.h).
 bool completions_is_hook(const struct trigger_sources *sources, const char *name);
 // Returns true if the upstream result is final, and false if it is a failure that will be retried.
@@ -155,8 +150,7 @@ bool completions_is_final(const struct trigger_sources *sources, const struct co
 // Returns true if `downstream`, as it runs on this node, goes by this record of the upstream run: by this
 // node's task if both jobs run on every node and this one is among them, and otherwise by the result of the
 // whole run.
-bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
-                             const struct completions_item *item);
+bool completions_is_followed(const struct job *downstream, const struct completions_item *item);
 
 // Collects the completions that `job` depends on, in its earlier version `replaced` unless that is NULL. The
 // view is valid only until the next completions_add().

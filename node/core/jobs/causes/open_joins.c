@@ -16,6 +16,7 @@
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/signer_check.h"
 #include "node/ledger/join_tombstone.h"
 #include "node/ledger/occurrence_id.h"
@@ -168,7 +169,7 @@ static bool is_foreign(const struct pass *pass, const struct join_key *key)
         const struct definition_trigger single = {
             .kind = DEFINITION_AFTER, .jobs = &pass->of.trigger->jobs[i], .job_count = 1};
         const struct job *origin =
-            completions_find_origin(pass->sources->jobs, pass->job, &single, self, NULL);
+            run_record_find_origin(pass->sources->jobs, pass->job, &single, self, NULL).job;
         for (uint16_t k = 0; origin && k < origin->trigger_count; k++)
             if (has_part(key, i) || cause_is_known(pass->sources, origin, k, &key->key.root.cause))
                 return false;

@@ -18,6 +18,7 @@
 #include "node/ledger/history_rows.h"
 #include "proto/reason/reason.h"
 
+struct definition_trigger;
 struct event_row;
 struct job;
 struct jobs;
@@ -38,6 +39,18 @@ void run_record_on_expiry(struct self *self, const struct job *job, const struct
 // Notes a verified ledger row, which may begin such a run or show that a node takes part.
 void run_record_on_row(struct jobs *jobs, const struct event_row *row);
 void run_record_add_row(struct inquiry *inquiry, const struct event_row *row); // the latter alone
+
+struct run_origin {
+    const struct job *job; // or NULL
+    int64_t changed_ms; // Unix time since which the jobs on the way have been as they are; INT64_MAX if one
+                        // is gone
+};
+// Follows the tasks of `node` upstream from `trigger` of `job`, through the jobs on every node that it runs.
+// Finds `wanted` among them, or if that is NULL, the nearest with a trigger that fires on one node, like a
+// file.
+struct run_origin run_record_find_origin(const struct jobs *jobs, const struct job *job,
+                                         const struct definition_trigger *trigger, const struct node_id *node,
+                                         const struct job *wanted);
 
 // --- runs that await their summary ---
 

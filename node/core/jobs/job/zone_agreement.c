@@ -5,9 +5,9 @@
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/local_due_times.h"
+#include "node/core/jobs/job/run_record.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -198,7 +198,7 @@ static bool feeds_window(const struct jobs *jobs, const struct job *upstream)
             job->spec.is_per_node && job->spec.has_dependencies ? jobs_definition(jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].expression &&
-                completions_find_origin(jobs, job, &definition->triggers[k], &jobs->self->id, upstream))
+                run_record_find_origin(jobs, job, &definition->triggers[k], &jobs->self->id, upstream).job)
                 return true;
     }
     return false;

@@ -11,9 +11,9 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
-#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/job/worker_scope.h"
 #include "node/core/jobs/job/zone_agreement.h"
@@ -34,7 +34,7 @@
 enum {
     // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended
     GRACE_MS = 15 * 1000,
-    RECORDED_MS = 25 * 1000, // by this age, a run that lacks tasks has its record
+    RECORDED_MS = 12 * 1000, // by this age, a run that lacks tasks has its record
     DEFAULT_WINDOW_MS = 3600 * 1000,
     // Time in which the job's owner would start a retry of a run that an expelled node left unfinished
     ABANDONED_MS = 60 * 1000,
@@ -102,9 +102,9 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
         return separate;
     if (key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL) {
         const struct table_run_request *request = jobs_find_request(ingest->jobs, &key->cause);
-        if (request)
+        if (request) // the runs of a backfill are its due times
             return (struct firing){stamp_wall_ms(request->body.stamp), request->body.not_after_ms + GRACE_MS,
-                                   ON_ALL_NODES};
+                                   request->body.from_ms && !key->due_ms ? ON_ONE_NODE : ON_ALL_NODES};
         // The request is deleted a day after it expires. The root still tells whether it was for all nodes.
         return (struct firing){at_ms, separate.deadline_ms, key->due_ms ? ON_ONE_NODE : ON_ALL_NODES};
     }
@@ -176,19 +176,17 @@ struct grouping {
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
     bool expects_paced;
-    bool is_fixing; // the run's record is being written or closed
 };
 
 // Returns true if `node` owes a task in a run of the dependency `trigger`, whose chain may have begun on only
-// some nodes: by the request `targeted`, or like a file change. Once the record has the answer, readers no
-// longer ask the upstream jobs, which may have changed.
-static bool is_reached(const struct grouping *grouping, const struct history_item *run,
+// some nodes: by the request `targeted`, or like a file change. After a change upstream, only the run's
+// record tells.
+static bool is_reached(const struct jobs *jobs, const struct history_item *run,
                        const struct definition_trigger *trigger, const struct table_run_request *targeted,
-                       const struct node_id *node)
+                       const struct directory_node *node)
 {
-    const struct jobs *jobs = grouping->ingest->jobs;
     char name[NAME_JOB_SIZE] = "";
-    if (targeted ? node_id_is_among(node, targeted->body.targets, targeted->body.target_count)
+    if (targeted ? node_id_is_among(&node->id, targeted->body.targets, targeted->body.target_count)
                  : run->root.time_ms && !window_is_set(trigger))
         return true;
     if (targeted)
@@ -196,8 +194,11 @@ static bool is_reached(const struct grouping *grouping, const struct history_ite
     const struct job *job = jobs_find(jobs, run->job), *requested = jobs_find_present(jobs, name);
     if (targeted && !(requested && run_version_is_of_schedule(job, &run->key)))
         return false;
-    return (grouping->is_fixing || jobs->self->wall_ms < history_time_ms(run) + RECORDED_MS) &&
-           !completions_find_origin(jobs, job, trigger, node, requested);
+    const struct run_origin origin = run_record_find_origin(jobs, job, trigger, &node->id, requested);
+    const int64_t at_ms = history_time_ms(run);
+    const bool has_changed =
+        origin.changed_ms > at_ms || directory_node_at(node, at_ms).labels.items != node->labels.items;
+    return !origin.job && (!has_changed || jobs->self->wall_ms < at_ms + RECORDED_MS);
 }
 
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
@@ -224,31 +225,32 @@ static struct node_id *find_expected(const void *context, const struct history_i
             selecting.definition->spread != DEFINITION_SPREAD_ALL ||
             firing.at_ms < stamp_wall_ms(selecting.definition->nodes_since))
             return NULL;
-        reach.definition = definition = selecting.definition;
+        reach.definition = selecting.definition;
     }
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger =
         run_version_init_trigger(&version, ingest->jobs, job, &run->key);
     const bool is_dependent = trigger && trigger->kind == DEFINITION_AFTER;
 
-    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
-        if (jobs_reaches(&reach, node) &&
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        const struct directory_node then = directory_node_at(node, firing.at_ms);
+        if (jobs_reaches(&reach, &then) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
 
             fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(ingest->fleet, node) && directory_node_joined_ms(node) <= firing.at_ms &&
-            directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
+
             placement_allows(ingest->jobs, &run->key, &node->id) &&
-            (!is_dependent || is_reached(grouping, run, trigger, targeted, &node->id)))
+            (!is_dependent || is_reached(ingest->jobs, run, trigger, targeted, node)))
             *APPEND(ids, *ret_count, capacity) = node->id;
+    }
     return ids;
 }
 
 struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
                                     size_t *ret_count)
 {
-    return find_expected(&(struct grouping){ingest, .expects_paced = true, .is_fixing = true}, run,
-                         ret_count);
+    return find_expected(&(struct grouping){ingest, .expects_paced = true}, run, ret_count);
 }
 
 static bool is_per_node(const void *context, const struct history_item *row)
@@ -274,8 +276,7 @@ void tally_group(const struct ingest *ingest, const struct answer *answer, struc
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {
         ingest, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-        .is_own_only = !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id),
-        .is_fixing = wanted != NULL};
+        .is_own_only = !wanted && fleet_is_worker(ingest->fleet, &ingest->self->id)};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted,
                                                 grouping.is_own_only ? INT64_MAX : grouping.complete_ms,
@@ -307,7 +308,8 @@ struct run_task tally_task(const struct ingest *ingest, const struct history_ite
     const struct node_id *node = &row->key.target;
     if (task.status == LEDGER_OPEN && is_abandoned(ingest, row))
         return (struct run_task){.status = LEDGER_LOST};
-    if (task.status != LEDGER_OPEN || run_target_of(node) == RUN_ANY_NODE || jobs_is_task(job, node))
+    if (task.status != LEDGER_OPEN || run_target_of(node) == RUN_ANY_NODE ||
+        (!row->is_derived && jobs_is_task(job, node)))
         return task;
     task.is_offline = fleet_is_offline(ingest->fleet, node);
     if (fleet_is_expelled(ingest->fleet, node))

@@ -158,6 +158,8 @@ static void list_nodes(struct fanout *fanout)
                                                   .name = node->name,
                                                   .may_sleep = fleet_may_sleep(schedule->fleet, &node->id),
                                                   .is_offline = is_absent(fanout, &node->id)});
+    if (rollout_awaits_nodes(row_of(fanout))) // one that is no longer selected has still missed the run
+        fanout->count = MAX_OF(fanout->count, (uint32_t)attempts_last_ended(row_of(fanout))->awaited_total);
     if (fanout->rest_count)
         qsort(fanout->rest, fanout->rest_count, sizeof *fanout->rest, by_start_order);
 }
@@ -500,7 +502,7 @@ static void advance_rollout(struct fanout *fanout)
         return;
     if (!fanout->rest[0].is_offline)
         claim_batch(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
-    else if (!ended || !ended->awaits_nodes || rollout->claimed_ms > ended->ended_ms)
+    else if (!ended || !ended->awaited_total || rollout->claimed_ms > ended->ended_ms)
         await_nodes(fanout);
 }
 
@@ -545,7 +547,8 @@ static bool can_spare_open_tasks(const struct fanout *fanout)
 static void step_fanout(struct fanout *fanout, bool is_cancelled)
 {
     const struct reason why = find_stop_reason(fanout);
-    const bool has_rest = fanout->rest_count || fanout->count > fanout->rollout.tasks.count;
+    const bool has_rest = fanout->rest_count ||
+                          (fanout->parts.kind == SPREAD_TASKS && fanout->count > fanout->rollout.tasks.count);
     const bool may_start = !why.packed[0] && !is_cancelled, has_more = has_rest && may_start;
     if (fanout->job->spec.fanout_kind == SPREAD_TASKS)
         task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start ? deadline_ms(fanout) : 0);

@@ -23,6 +23,7 @@ static void define_dump_without(struct sim *sim, const char *not_node, const cha
                                                      .every_ms = HOURS(24),
                                                      .spread = DEFINITION_SPREAD_ALL,
                                                      .not_node = not_node,
+                                                     .nodes_since_ms = not_node ? sim_wall_ms(sim) : 0,
                                                      .work = {work}});
     sim_run(sim, SECONDS(2));
 }
@@ -527,8 +528,8 @@ static void edit_of_the_first_job_adds_no_nodes_to_a_past_run(void **state)
             delete_dump(sim);
         else
             define_dump_without(sim, "n1", NULL);
-        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/seal"},
-                         refuse_unfinished, NULL);
+        restart_all_at(sim, "2026-09-21 23:51:00");
+        assert_finished(sim, 1, 1, 1);
         scenario_end(sim);
     }
 }

@@ -152,6 +152,35 @@ static void runs_that_must_stay_displace_no_other_history(void **state)
     assert_int_equal(count_of("main/p"), 1);
 }
 
+// Another node may know only the failure, and would list it.
+static void search_for_failures_returns_their_repairs(void **state)
+{
+    (void)state;
+    struct support_rows rows = {0};
+    struct ledger_occurrence run = support_due("p", 1), retry = run;
+    struct ledger_result result = support_result(&run, LEDGER_FAILED);
+    support_store_result(fixture, &result);
+    retry.due_ms = 0;
+    retry.cause.b[0] = 1;
+    retry.trigger = UINT16_MAX;
+    result.occurrence = retry;
+    result.run.b[0]++;
+    result.status = LEDGER_OK;
+    result.root.round = (struct ledger_round){.schedule_version = run.schedule_version,
+                                              .trigger = run.trigger,
+                                              .time_ms = run.due_ms,
+                                              .number = 2,
+                                              .has_due_time = true};
+    support_store_result(fixture, &result);
+    support_store_query(
+        fixture,
+        &(struct effect_query){
+            .query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/p", .limit = 1, .failed = true},
+        &rows);
+    assert_int_equal(rows.count, 2);
+    support_rows_deinit(&rows);
+}
+
 static void rounds_are_pruned_together(void **state)
 {
     (void)state;
@@ -320,6 +349,8 @@ static void a_page_holds_a_whole_run_of_any_size(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(search_for_failures_returns_their_repairs, support_store_set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(rounds_are_pruned_together, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(jobs_that_share_a_cause_are_read_apart, support_store_set_up,
