@@ -141,9 +141,8 @@ struct takeover_answer {
     struct node_id to;
     struct takeover_item *items; // owned
     size_t item_count;
-    struct takeover_query *queries; // owned; query ids start at first_query
+    struct takeover_query *queries; // owned
     size_t query_count, query_capacity;
-    uint64_t first_query;
     size_t unfinished; // number of queries still running
     // The first job's records are read in pages if they are too many to hold at once. `records` has those
     // from `page_start` on, and before `page_end` if another page follows.

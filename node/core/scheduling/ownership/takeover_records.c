@@ -49,6 +49,11 @@ void takeover_records_free(struct takeover_answer *answer)
 
 // --- collecting records for a reply ---
 
+struct answer_read { // the answer outlives its reads, because it is not sent while one is unfinished
+    struct takeover_answer *answer;
+    struct takeover_query query;
+};
+
 static disk_row_callback on_row;
 static disk_done_callback on_rows_done;
 
@@ -57,25 +62,22 @@ static void send_query(struct takeovers *takeovers, struct takeover_answer *answ
     const struct takeover_query *query = &answer->queries[index];
     answer->unfinished++;
     // The first query for each job also reads its low-water mark, which pruning may have raised
-    const struct effect_query filter = {.query = answer->first_query + index,
-                                        .kind = query->kind,
+    const struct effect_query filter = {.kind = query->kind,
                                         .job = answer->items[query->item].request.job,
                                         .cause = query->cause,
                                         .since_ms = query->since_ms,
                                         .until_ms = query->until_ms,
                                         .limit = query->limit,
                                         .wants_end = !index || query[-1].item != query->item};
-    disk_read_start(takeovers->self, &filter, (struct disk_read){on_row, on_rows_done, .context = takeovers});
+    void *detail = base_copy(&(struct answer_read){answer, *query}, sizeof(struct answer_read));
+    disk_read_start(takeovers->self, &filter,
+                    (struct disk_read){on_row, on_rows_done, takeovers, .detail = detail});
 }
 
 static void start_query(struct takeovers *takeovers, struct takeover_answer *answer,
                         struct takeover_query query)
 {
-    const uint64_t id = ++takeovers->self->last_id;
-    if (!answer->query_count)
-        answer->first_query = id;
     assert(query.item < answer->item_count);
-    assert(id == answer->first_query + answer->query_count); // find_query relies on consecutive ids
     *APPEND(answer->queries, answer->query_count, answer->query_capacity) = query;
     send_query(takeovers, answer, answer->query_count - 1);
 }
@@ -225,19 +227,6 @@ void takeover_records_next_page(struct takeovers *takeovers, struct takeover_ans
 
 // --- query results ---
 
-static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t query,
-                                          struct takeover_query *ret_query)
-{
-    for (size_t i = 0; i < takeovers->count; i++) {
-        struct takeover_answer *answer = takeovers->answers[i];
-        if (query < answer->first_query || query - answer->first_query >= answer->query_count)
-            continue;
-        *ret_query = answer->queries[query - answer->first_query];
-        return answer;
-    }
-    return NULL;
-}
-
 static bool is_on_page(const struct takeover_answer *answer, const struct takeover_key *key)
 {
     return memcmp(key, &answer->page_start, sizeof *key) >= 0 &&
@@ -312,10 +301,9 @@ static bool is_task_of_known_run(const struct takeovers *takeovers, const struct
 static void on_row(const struct disk_read *read, const struct event_row *row)
 {
     struct takeovers *takeovers = read->context;
-    struct takeover_query query;
-    struct takeover_answer *answer = find_query(takeovers, read->id, &query);
-    if (!answer)
-        return;
+    const struct answer_read *of = read->detail;
+    const struct takeover_query query = of->query;
+    struct takeover_answer *answer = of->answer;
     size_t size = row->envelope.size;
     assert(answer->unfinished > 0);
     if (row->kind == EVENT_ROW_LIST) {
@@ -351,11 +339,6 @@ bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *
 
 static void on_rows_done(const struct disk_read *read)
 {
-    struct takeovers *takeovers = read->context;
-    struct takeover_query query;
-    struct takeover_answer *answer = find_query(takeovers, read->id, &query);
-    if (!answer)
-        return;
-    answer->unfinished--;
-    takeover_settled(takeovers);
+    ((struct answer_read *)read->detail)->answer->unfinished--;
+    takeover_settled(read->context);
 }

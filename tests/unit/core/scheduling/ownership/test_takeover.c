@@ -343,6 +343,12 @@ static void request_for_unknown_incarnation_waits_for_the_definition(void **stat
     assert_int_equal(answer_to(1).epoch_number, 1);
 }
 
+// Returns the id of the first disk read for the only answer, whose reads are the latest.
+static uint64_t first_read(void)
+{
+    return core->self.last_id - core->takeovers.answers[0]->query_count + 1;
+}
+
 static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
 {
     (void)state;
@@ -367,7 +373,7 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
     for (size_t i = 0; i <= TAKEOVER_ANSWER_SIZE_MAX / sizeof filling; i++) {
         struct event_row row = {.kind = EVENT_ROW_RESULT, .envelope = bytes_of(filling, sizeof filling)};
         memcpy(&row.record, &i, sizeof i);
-        disk_read_on_row(&core->self, answer->first_query + 1, &row);
+        disk_read_on_row(&core->self, first_read() + 1, &row);
     }
     settle();
     assert_string_equal(answer_to(1).job, "main/report");
@@ -389,7 +395,7 @@ static void a_reply_for_many_tasks_is_sent_whole_as_the_link_drains(void **state
     const struct takeover_answer *answer = core->takeovers.answers[0];
     core->self.directory.nodes.count += 10000;
     for (uint8_t i = 0; i < 120; i++)
-        disk_read_on_row(&core->self, answer->first_query,
+        disk_read_on_row(&core->self, first_read(),
                          &(struct event_row){.kind = EVENT_ROW_RESULT,
                                              .record = {{i}},
                                              .envelope = bytes_of(filling, sizeof filling)});
@@ -423,13 +429,13 @@ static void records_beyond_the_size_of_a_reply_follow_in_pages(void **state)
     become_durable();
     while (!answer->arrival_ms) {
         for (unsigned i = 0; i < RECORD_COUNT; i++)
-            disk_read_on_row(&core->self, answer->first_query,
+            disk_read_on_row(&core->self, first_read(),
                              &(struct event_row){.kind = i % 3 ? EVENT_ROW_RESULT : EVENT_ROW_CLAIM,
                                                  .record = {{(uint8_t)(i * 77)}},
                                                  .envelope = bytes_of(filling, sizeof filling)});
         assert_true(answer->records.count < RECORD_COUNT / 3);
         assert_int_equal(answer->unfinished, 1);
-        disk_read_on_done(&core->self, answer->first_query, false, false);
+        disk_read_on_done(&core->self, first_read(), false, false);
         links_drained(&core->net, answer->link);
         takeover_settled(&core->takeovers);
     }
@@ -508,7 +514,7 @@ static void reply_omits_claims_that_the_requester_already_has(void **state)
     rows[3].signer = core->self.id;
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         rows[i].record.b[0] = (uint8_t)i;
-        disk_read_on_row(&core->self, answer->first_query, &rows[i]);
+        disk_read_on_row(&core->self, first_read(), &rows[i]);
         assert_int_equal(answer->records.count, i);
     }
 }
