@@ -155,10 +155,7 @@ bool evidence_has_returned(const struct jobs *jobs, const struct job *job, const
 static bool is_skipped(const struct jobs *jobs, const struct job *job, const struct survey *survey,
                        const struct directory_node *node)
 {
-    const struct job_takeover_peer *peer =
-        survey->skips_answered
-            ? FIND_BY(jobs_takeover(job)->peers, jobs_takeover(job)->peer_count, id, &node->id)
-            : NULL;
+    const struct job_takeover_peer *peer = survey->skips_answered ? jobs_find_queried(job, &node->id) : NULL;
     // A node that leaves of its own accord hands over its records first
     const bool has_left = !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT;
     // The records of a purged node would be ignored

@@ -331,12 +331,16 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job)
     return zone_problem ? zone_problem : jobs_warning(job);
 }
 
+struct job_takeover_peer *jobs_find_queried(const struct job *job, const struct node_id *id)
+{
+    return sorted_lookup(SORTED(jobs_takeover(job)->peers, jobs_takeover(job)->peer_count, sorted_by_node),
+                         id);
+}
+
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
 {
-    const struct job_takeover *takeover = jobs_takeover(job);
-    size_t at;
-    return sorted_find(SORTED(takeover->peers, takeover->peer_count, sorted_by_node), id, &at) &&
-           !takeover->peers[at].answered;
+    const struct job_takeover_peer *peer = jobs_find_queried(job, id);
+    return peer && !peer->answered;
 }
 
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms)

@@ -479,6 +479,8 @@ const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);
 // Returns the job's problem, or else its warning, for display. A brief wait for a time zone is not reported.
 const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job);
 
+// Returns node `id` if it is queried in this node's current takeover of the job, or else NULL.
+struct job_takeover_peer *jobs_find_queried(const struct job *job, const struct node_id *id);
 // Returns true if this node has asked node `id` about the job in a takeover and has had no reply. The state
 // of that node's attempts is then as unknown as if it were dead.
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id);

@@ -228,8 +228,7 @@ static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
 static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *job,
                                 const struct node_id *signer)
 {
-    bool is_queried =
-        node_id_equal(signer, &job->ownership.promised.node) || takeover_is_queried(job, signer);
+    bool is_queried = node_id_equal(signer, &job->ownership.promised.node) || jobs_find_queried(job, signer);
     if (!ingest->self->is_ready)
         return INT64_MAX;
     return ingest->self->wall_ms + (is_queried ? ahead_ms(ingest, signer) : 0);
@@ -462,8 +461,8 @@ static enum signer_verdict judge_signer(const struct ingest *ingest, const struc
 {
     const enum signer_verdict verdict = signer_check(ingest->jobs, row);
     const struct job *job = verdict == SIGNER_HISTORY_ONLY ? jobs_find(ingest->jobs, row_job(row)) : NULL;
-    return job && row->kind != EVENT_ROW_SKIP && takeover_is_queried(job, &row->signer) ? SIGNER_SELECTED
-                                                                                        : verdict;
+    return job && row->kind != EVENT_ROW_SKIP && jobs_find_queried(job, &row->signer) ? SIGNER_SELECTED
+                                                                                      : verdict;
 }
 
 // Lets a bystander's record of a blocked or expired run count for the job's health. The run's cause may have

@@ -58,19 +58,6 @@ static void clear_peers(struct job *job)
     edit(job)->peer_count = edit(job)->peer_capacity = 0;
 }
 
-static struct job_takeover_peer *find_peer(const struct job *job, const struct node_id *id)
-{
-    const struct job_takeover *takeover = jobs_takeover(job);
-    return takeover->peer_count
-               ? bsearch(id, takeover->peers, takeover->peer_count, sizeof *takeover->peers, sorted_by_node)
-               : NULL;
-}
-
-bool takeover_is_queried(const struct job *job, const struct node_id *id)
-{
-    return find_peer(job, id) != NULL;
-}
-
 static bool owes_reply(const struct takeovers *takeovers, const struct job_takeover_peer *peer)
 {
     return !peer->answered && !fleet_is_offline(takeovers->fleet, &peer->id);
@@ -101,7 +88,7 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
 {
     const struct directory_node *node = directory_find(&takeovers->self->directory, id);
     const bool is_peer = node && !node->is_worker; // a worker does not know the other workers
-    if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_peer(job, id) ||
+    if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || jobs_find_queried(job, id) ||
         jobs_takeover(job)->peer_count >= count ||
         (!is_peer && fleet_is_worker(takeovers->fleet, &takeovers->self->id)) ||
         !worker_may_be_asked(takeovers->jobs, id, MESSAGE_TAKEOVER, job->name))
@@ -136,7 +123,7 @@ static bool may_overlook_owner(const struct takeovers *takeovers)
 void takeover_ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)
 {
     assert(job->ownership.role != OWNER_STATE_NONE && !job->spec.is_per_node);
-    struct job_takeover_peer *peer = find_peer(job, id);
+    struct job_takeover_peer *peer = jobs_find_queried(job, id);
     if (!peer) {
         add_rival(takeovers, job, id);
         return;
@@ -352,7 +339,7 @@ static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const 
                                              const struct node_id *to)
 {
     struct job_takeover_peer *peer =
-        job && job->ownership.role != OWNER_STATE_NONE ? find_peer(job, to) : NULL;
+        job && job->ownership.role != OWNER_STATE_NONE ? jobs_find_queried(job, to) : NULL;
     return peer && !peer->sent && owes_reply(takeovers, peer) ? peer : NULL;
 }
 
@@ -634,7 +621,7 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
 {
     struct job *job = jobs_find(takeovers->jobs, reply->job);
     struct job_takeover_peer *peer =
-        job && job->ownership.role != OWNER_STATE_NONE ? find_peer(job, from) : NULL;
+        job && job->ownership.role != OWNER_STATE_NONE ? jobs_find_queried(job, from) : NULL;
     if (!peer || job->incarnation != reply->incarnation || number_for(job, peer) != reply->request_epoch)
         return;
     bool is_promised = reply->epoch_number == reply->request_epoch &&

@@ -238,8 +238,6 @@ void takeover_ask(struct takeovers *takeovers, struct job *job, const struct nod
 // Resends unanswered requests, retries after a refusal and rechecks ownership. Call at most once per second.
 // Returns the monotonic time of the next call, which may have passed, or UINT64_MAX for none.
 uint64_t takeover_maintain(struct takeovers *takeovers, struct job *job);
-// Returns true if node `id` is queried in this node's current takeover of the job.
-bool takeover_is_queried(const struct job *job, const struct node_id *id);
 // Handles MESSAGE_TAKEOVER_REPLY. Returns false if it is malformed.
 bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
 

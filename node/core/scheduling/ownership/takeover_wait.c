@@ -138,7 +138,7 @@ void takeover_on_return(struct takeovers *takeovers, const struct node_id *id)
             continue;
         if (relies_on(takeovers, job, id))
             takeover_reacquire(takeovers, job);
-        else if (takeover_is_queried(job, id) || may_have_touched(takeovers, job, id))
+        else if (jobs_find_queried(job, id) || may_have_touched(takeovers, job, id))
             takeover_ask(takeovers, job, id);
     }
 }

@@ -108,7 +108,7 @@ static void takeover_always_queries_the_previous_owner(void **state)
     taken.epoch_node = core->self.id;
     message_promise_encode(&taken, 1, &body);
     assert_true(takeover_on_reply(&core->takeovers, &before, buffer_view(&body)));
-    assert_true(takeover_is_queried(fixture.job, &taken.previous_owner));
+    assert_non_null(jobs_find_queried(fixture.job, &taken.previous_owner));
     buffer_deinit(&body);
 }
 

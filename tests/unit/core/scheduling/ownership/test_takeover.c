@@ -189,7 +189,7 @@ static void previous_owner_named_in_a_reply_is_asked_too(void **state)
     answer.previous_owner = before;
     receive_reply(&other, &answer);
     assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
-    assert_true(takeover_is_queried(job, &before));
+    assert_non_null(jobs_find_queried(job, &before));
     answer.previous_owner = other;
     takeover_flush(&core->takeovers);
     receive_reply(&before, &answer);
