@@ -206,10 +206,7 @@ static void insert_item(struct event_set *set, struct event_set_item *item)
 static struct share_owner owner_of_webhook(const struct event_set_trust *trust,
                                            const struct event_set_item *item)
 {
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    const struct table_job *job = name_split_job(item->name, namespace_name, name)
-                                      ? table_find_job(trust->table, namespace_name, name)
-                                      : NULL;
+    const struct table_job *job = table_find_named(trust->table, item->name);
     const struct node_id key = job && job->active ? table_record_signer(job->active) : (struct node_id){{0}};
     struct share_owner owner = share_owner_of_key(trust->log, &key);
     struct hasher hasher;

@@ -124,6 +124,8 @@ const struct definition *table_definition(const struct table *table, struct tabl
 // Returns the job with this name, or NULL if the name is unknown. Deleted jobs are returned too; their
 // `incarnation` counter is even, whereas that of an existing job is odd.
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name);
+struct table_job *table_find_named(const struct table *table,
+                                   const char *job); // the same, by "namespace/name"
 // Iterates over jobs in name order, skipping those that have no record or outline in effect. Pass NULL to get
 // the first.
 struct table_job *table_next_job(const struct table *table, const struct table_job *last);

@@ -11,6 +11,12 @@ struct table_job *table_find_job(const struct table *table, const char *namespac
     return tree_find(&table->jobs, &key);
 }
 
+struct table_job *table_find_named(const struct table *table, const char *job)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    return name_split_job(job, namespace_name, name) ? table_find_job(table, namespace_name, name) : NULL;
+}
+
 struct table_job *table_find_secret(const struct table *table, const char *namespace_name, const char *name)
 {
     struct table_job_key key = {namespace_name, name, true};

@@ -64,12 +64,9 @@ enum quarantine_level quarantine_level_of(const struct quarantine_item *item)
 
 bool quarantine_is_missing(const struct quarantine_item *item, const struct table *table)
 {
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!item->was_refused)
         return false;
-    const struct table_job *row = name_split_job(item->mark.job, namespace_name, name)
-                                      ? table_find_job(table, namespace_name, name)
-                                      : NULL;
+    const struct table_job *row = table_find_named(table, item->mark.job);
     for (const struct table_record *record = NULL; row && (record = table_job_next_record(row, record));)
         if ((record == row->active || record->kind == TABLE_RECORD_DELETE) &&
             record->stamp > item->mark.stamp)

@@ -199,13 +199,11 @@ void sync_prove_versions(struct net *net, const struct node_id *to, struct bytes
         row_list_decode(&envelope, &arena, &items))
         return;
     for (size_t i = 0; i < items.count; i++) {
-        char namespace_name[NAME_SIZE], name[NAME_SIZE];
         row_list_get(&items, i, &row);
         const struct table_record *version =
             table_find_record(&net->self->table, &(struct record_id){row.is.result.definition});
         if (version && version->job && version != version->job->active &&
-            name_split_job(row_job(&row), namespace_name, name) &&
-            version->job == table_find_job(&net->self->table, namespace_name, name))
+            version->job == table_find_named(&net->self->table, row_job(&row)))
             send_outline(net, to, version);
     }
 }

@@ -7,11 +7,9 @@
 
 static struct table_job *next_match(const struct table *table, const char *pattern, struct table_job *row)
 {
-    char namespace_name[NAME_SIZE], name[NAME_SIZE], job[NAME_JOB_SIZE];
+    char job[NAME_JOB_SIZE];
     if (!strpbrk(pattern, "*?"))
-        return !row && !transient_is_job(pattern) && name_split_job(pattern, namespace_name, name)
-                   ? table_find_job(table, namespace_name, name)
-                   : NULL;
+        return !row && !transient_is_job(pattern) ? table_find_named(table, pattern) : NULL;
     while ((row = table_next_job(table, row))) {
         table_job_get_name(row, job);
         if (name_glob(pattern, job) && !transient_is_job(job))

@@ -507,10 +507,7 @@ uint32_t jobs_zone_tag(const struct definition *definition)
 
 struct table_job *jobs_row(const struct jobs *jobs, const char *name)
 {
-    char namespace_name[NAME_SIZE], short_name[NAME_SIZE];
-    return name_split_job(name, namespace_name, short_name)
-               ? table_find_job(&jobs->self->table, namespace_name, short_name)
-               : NULL;
+    return table_find_named(&jobs->self->table, name);
 }
 
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key)

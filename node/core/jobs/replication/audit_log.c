@@ -252,10 +252,7 @@ bool audit_log_on_want(struct audit_log *log, const struct node_id *from, struct
 // The table's versions are there to revert to, even if the log has had no space for them.
 static void reply_versions(struct audit_log *log, uint64_t client, const char *name)
 {
-    char namespace_name[NAME_SIZE], short_name[NAME_SIZE];
-    const struct table_job *job = name_split_job(name, namespace_name, short_name)
-                                      ? table_find_job(&log->net->self->table, namespace_name, short_name)
-                                      : NULL;
+    const struct table_job *job = table_find_named(&log->net->self->table, name);
     for (const struct table_record *record = job ? job->records : NULL; record; record = record->next)
         if (record->kind == TABLE_RECORD_DEFINITION)
             reply_record(log, client, table_record_bytes(record));
