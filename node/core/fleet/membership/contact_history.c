@@ -60,10 +60,8 @@ void contact_history_load(struct fleet *fleet, const char *key, struct bytes val
 
 void contact_history_on_stop(struct fleet *fleet)
 {
-    CLEANUP(buffer_deinit) struct buffer value = {0};
-    buffer_add_u64(&value, (uint64_t)fleet->self->wall_ms);
     if (fleet->self->is_loaded)
-        outbox_write_meta(&fleet->self->outbox, STOP_KEY, buffer_view(&value));
+        outbox_write_number(&fleet->self->outbox, STOP_KEY, (uint64_t)fleet->self->wall_ms);
 }
 
 void contact_history_wake(struct fleet *fleet)

@@ -1,5 +1,6 @@
 #include "node/core/fleet/state/outbox.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -91,6 +92,13 @@ uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes 
     const struct effect_write write = {
         .kind = EFFECT_WRITE_META, .class = EFFECT_WRITE_MUST, .key = key, .value = value};
     return outbox_write(outbox, &write);
+}
+
+void outbox_write_job_meta(struct outbox *outbox, const char *prefix, const char *job, struct bytes value)
+{
+    char key[NAME_SIZE + NAME_JOB_SIZE];
+    snprintf(key, sizeof key, "%s%s", prefix, job);
+    outbox_write_meta(outbox, key, value);
 }
 
 uint64_t outbox_write_number(struct outbox *outbox, const char *key, uint64_t number)

@@ -25,6 +25,8 @@ bool outbox_next(struct outbox *outbox, struct effect *ret_effect);
 uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write);
 // Queues a mandatory write to the meta table and returns its ticket. An empty value deletes the key.
 uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value);
+// The same for the key that consists of `prefix`, of at most NAME_SIZE bytes, and the name of a job.
+void outbox_write_job_meta(struct outbox *outbox, const char *prefix, const char *job, struct bytes value);
 uint64_t outbox_write_number(struct outbox *outbox, const char *key, uint64_t number); // the same for a u64
 void outbox_query(struct outbox *outbox, const struct effect_query *query);            // for disk_read.h only
 void outbox_frame(struct outbox *outbox, const struct frame *frame);

@@ -43,15 +43,13 @@ void ensured_store(struct trigger_sources *sources, struct ensured_version *vers
                    enum ledger_status status)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
-    char key[sizeof ENSURED_META_PREFIX + NAME_JOB_SIZE];
     version->status = status;
     version->ended_ms = sources->self->wall_ms;
     buffer_add(&value, &version->cause, sizeof version->cause);
     buffer_add_u64(&value, version->secrets_stamp);
     buffer_add_u8(&value, (uint8_t)status);
     buffer_add_u64(&value, (uint64_t)version->ended_ms);
-    snprintf(key, sizeof key, ENSURED_META_PREFIX "%s", version->job);
-    outbox_write_meta(&sources->self->outbox, key, buffer_view(&value));
+    outbox_write_job_meta(&sources->self->outbox, ENSURED_META_PREFIX, version->job, buffer_view(&value));
 }
 
 void ensured_on_result(struct trigger_sources *sources, const struct job *job,

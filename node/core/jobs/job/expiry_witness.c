@@ -5,16 +5,13 @@
 #include "node/core/jobs/job/jobs.h"
 #include "proto/record/transient_job.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define MODULE expiry_witness
 
 static void store(const struct jobs *jobs, const char *name, bool is_witness)
 {
-    char key[sizeof WITNESS_META_PREFIX + NAME_JOB_SIZE];
-    snprintf(key, sizeof key, WITNESS_META_PREFIX "%s", name);
-    outbox_write_meta(&jobs->self->outbox, key, bytes_of("1", is_witness));
+    outbox_write_job_meta(&jobs->self->outbox, WITNESS_META_PREFIX, name, bytes_of("1", is_witness));
 }
 
 void witness_init(const struct jobs *jobs, struct job *job)

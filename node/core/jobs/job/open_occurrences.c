@@ -9,7 +9,6 @@
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -99,8 +98,6 @@ static bool has_run(const struct jobs *jobs, const struct job *job, const struct
 static void write_list(struct jobs *jobs, struct job *job)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
-    char key[sizeof OPEN_META_PREFIX + NAME_JOB_SIZE];
-    snprintf(key, sizeof key, OPEN_META_PREFIX "%s", job->name);
     if (job->open->count)
         buffer_add_u64(&value, job->incarnation);
     for (size_t i = 0; i < job->open->count; i++) {
@@ -111,7 +108,7 @@ static void write_list(struct jobs *jobs, struct job *job)
         buffer_add_u64(&value, (uint64_t)item->first_ms);
         buffer_add_u64(&value, (uint64_t)item->last_ms);
     }
-    outbox_write_meta(&jobs->self->outbox, key, buffer_view(&value));
+    outbox_write_job_meta(&jobs->self->outbox, OPEN_META_PREFIX, job->name, buffer_view(&value));
     job->open->is_unwritten = false;
 }
 

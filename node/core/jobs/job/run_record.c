@@ -8,7 +8,6 @@
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -144,12 +143,10 @@ void summaries_report(struct self *self, struct job *job, enum reason_code why)
 {
     const struct reason reason = reason_make(why);
     CLEANUP(buffer_deinit) struct buffer value = {0};
-    char key[sizeof SUMMARIES_META_PREFIX + NAME_JOB_SIZE];
-    snprintf(key, sizeof key, SUMMARIES_META_PREFIX "%s", job->name);
     buffer_add_u64(&value, (uint64_t)self->wall_ms);
     buffer_add(&value, reason.packed, strlen(reason.packed) + 1);
     outcomes_add_unsummarized(job, why, self->wall_ms);
-    outbox_write_meta(&self->outbox, key, buffer_view(&value));
+    outbox_write_job_meta(&self->outbox, SUMMARIES_META_PREFIX, job->name, buffer_view(&value));
 }
 
 void summaries_load(struct jobs *jobs, const char *key, struct bytes value)

@@ -15,20 +15,13 @@
 
 // --- persistence ---
 
-static void write_meta(struct takeovers *takeovers, const char *name, struct bytes value)
-{
-    char key[8 + NAME_JOB_SIZE];
-    snprintf(key, sizeof key, "epoch/%s", name);
-    outbox_write_meta(&takeovers->self->outbox, key, value);
-}
-
 void takeover_write_promise(struct takeovers *takeovers, const struct job *job)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
     buffer_add_u64(&value, job->incarnation);
     buffer_add_u64(&value, job->ownership.promised.number);
     buffer_add(&value, job->ownership.promised.node.b, sizeof job->ownership.promised.node.b);
-    write_meta(takeovers, job->name, buffer_view(&value));
+    outbox_write_job_meta(&takeovers->self->outbox, "epoch/", job->name, buffer_view(&value));
 }
 
 // Keeps in memory an acknowledged epoch that was loaded from disk for a job that is not in the job table.
@@ -56,7 +49,7 @@ void takeover_forget(struct takeovers *takeovers, const struct job *job)
     if (row && row->record_count && row->incarnation < job->incarnation)
         hold_promise(takeovers, job->name, &promise);
     else
-        write_meta(takeovers, job->name, (struct bytes){0});
+        outbox_write_job_meta(&takeovers->self->outbox, "epoch/", job->name, (struct bytes){0});
 }
 
 // Marks the deferred takeover requests that were waiting for this job's definition, so that only those need
@@ -96,7 +89,7 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
     if (!reader_is_done(&reader))
         return;
     if (row && row->incarnation > promise.incarnation)
-        write_meta(takeovers, name, (struct bytes){0});
+        outbox_write_job_meta(&takeovers->self->outbox, "epoch/", name, (struct bytes){0});
     else if (!job || job->incarnation != promise.incarnation)
         hold_promise(takeovers, name, &promise);
     else
