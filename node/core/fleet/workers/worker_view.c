@@ -62,9 +62,8 @@ static void sort(struct view_set *set)
 
 bool view_set_has(const struct view_set *set, uint64_t stamp, const struct hash *id)
 {
-    size_t at;
-    return sorted_find(SORTED(set->items, set->count, reconcile_item_compare),
-                       &(struct reconcile_item){stamp, *id}, &at);
+    return sorted_lookup(SORTED(set->items, set->count, reconcile_item_compare),
+                         &(struct reconcile_item){stamp, *id});
 }
 
 static struct fingerprint sum_of(const struct view_set *set, struct fingerprint sum)
@@ -133,8 +132,6 @@ static size_t first_pinned_to(const struct worker_views *views, const char *name
 {
     size_t at;
     (void)sorted_find(SORTED(views->jobs, views->job_count, sorted_by_text), name, &at);
-    while (at && strcmp(views->jobs[at - 1].pin, name) == 0)
-        at--;
     return at;
 }
 
@@ -150,8 +147,7 @@ void views_on_job(struct worker_views *views, struct table_job *row)
     row->allows_workers = definition && definition_allows_workers(definition);
     if (!definition || !row->allows_workers)
         return;
-    size_t at;
-    (void)sorted_find(SORTED(views->jobs, views->job_count, sorted_by_text), definition->node, &at);
+    const size_t at = first_pinned_to(views, definition->node);
     struct view_job *job = SORTED_INSERT(views->jobs, views->job_count, views->job_capacity, at);
     *job = (struct view_job){.row = row,
                              .selector = definition->node[0] ? NULL : copy_selector(definition),

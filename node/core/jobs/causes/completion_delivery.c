@@ -25,13 +25,6 @@ struct holders {
     size_t count, capacity;
 };
 
-static void add_holder(struct holders *holders, const struct node_id *id)
-{
-    size_t at;
-    if (!sorted_find(SORTED(holders->ids, holders->count, sorted_by_node), id, &at))
-        *SORTED_INSERT(holders->ids, holders->count, holders->capacity, at) = *id;
-}
-
 // Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
 static void add_holders_of(struct trigger_sources *sources, const struct job *job, struct holders *holders)
 {
@@ -39,12 +32,12 @@ static void add_holders_of(struct trigger_sources *sources, const struct job *jo
     const char *name = job->name;
     size_t count = replication_find_holders(sources->ledger, &name, 1, replicas);
     for (size_t i = 0; i < count; i++)
-        add_holder(holders, &replicas[i]);
+        SORTED_GET_NODE(holders->ids, holders->count, holders->capacity, &replicas[i]);
     for (const struct directory_node *node = NULL;
          job->spec.is_per_node && (node = directory_next(&sources->self->directory, node));)
         if (!node->is_revoked && fleet_is_counted(sources->fleet, &node->id) &&
             jobs_runs_on(sources->jobs, job, &node->id) && !node_id_equal(&node->id, &sources->self->id))
-            add_holder(holders, &node->id);
+            SORTED_GET_NODE(holders->ids, holders->count, holders->capacity, &node->id);
 }
 
 // Lists the nodes that must receive the record because a job that depends on one of its items is theirs.

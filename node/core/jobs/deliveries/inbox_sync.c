@@ -63,10 +63,7 @@ void inbox_sync_deinit(struct inbox_sync *sync)
 
 static struct inbox_partner *find_partner(const struct inbox *inbox, const struct node_id *id)
 {
-    size_t at;
-    return sorted_find(SORTED(inbox->sync.partners, inbox->sync.count, sorted_by_node), id, &at)
-               ? &inbox->sync.partners[at]
-               : NULL;
+    return sorted_lookup(SORTED(inbox->sync.partners, inbox->sync.count, sorted_by_node), id);
 }
 
 static struct inbox_partner *get_partner(struct inbox *inbox, const struct node_id *id)

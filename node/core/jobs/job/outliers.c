@@ -77,12 +77,10 @@ static bool find_position(const struct jobs *jobs, const struct job *job, size_t
 
 static struct outlier_record *find_record(const struct jobs *jobs, const struct job *job)
 {
-    size_t at;
-    if (!find_position(jobs, job, &at))
-        return NULL;
-    assert(jobs->outliers.items);
-    struct outlier_record *record = &jobs->outliers.items[at];
-    return is_batch(job) || hash_equal(&record->definition, &job->spec.definition_id) ? record : NULL;
+    struct outlier_record *record =
+        sorted_lookup(SORTED(jobs->outliers.items, jobs->outliers.count, by_job), job);
+    return record && (is_batch(job) || hash_equal(&record->definition, &job->spec.definition_id)) ? record
+                                                                                                  : NULL;
 }
 
 static struct outlier_node *find_failing(const struct outlier_record *record, const struct node_id *id)

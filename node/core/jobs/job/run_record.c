@@ -64,10 +64,8 @@ static struct inquiry *open_draft(struct self *self, const struct ledger_occurre
 static void add_present(struct inquiry *inquiry, const struct node_id *node)
 {
     struct run_record_draft *draft = inquiry->detail;
-    size_t at;
-    if (draft->present_count < LIMIT_MEMBER_COUNT_MAX &&
-        !sorted_find(SORTED(draft->present, draft->present_count, sorted_by_node), node, &at))
-        *SORTED_INSERT(draft->present, draft->present_count, draft->present_capacity, at) = *node;
+    if (draft->present_count < LIMIT_MEMBER_COUNT_MAX)
+        SORTED_GET_NODE(draft->present, draft->present_count, draft->present_capacity, node);
     inquiry->list = draft->present;
 }
 

@@ -53,10 +53,7 @@ static struct inbox *inbox_of(const struct schedule *schedule, const struct job 
 
 static struct delivery_run *find_run(const struct inbox *inbox, const struct hash *cause)
 {
-    size_t at;
-    return sorted_find(SORTED(inbox->runs.items, inbox->runs.count, sorted_by_hash), cause, &at)
-               ? &inbox->runs.items[at]
-               : NULL;
+    return sorted_lookup(SORTED(inbox->runs.items, inbox->runs.count, sorted_by_hash), cause);
 }
 
 static struct delivery_run *get_run(struct inbox *inbox, const struct hash *cause)
