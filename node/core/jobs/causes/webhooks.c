@@ -82,16 +82,9 @@ void webhooks_deinit(struct webhooks *webhooks)
     *webhooks = (struct webhooks){0};
 }
 
-static int by_job(const void *element, const void *job)
-{
-    return strcmp(((const struct webhook *)element)->endpoint.job, job);
-}
-
 static struct webhook *find(const struct webhooks *webhooks, const char *job)
 {
-    size_t at;
-    return sorted_find(SORTED(webhooks->items, webhooks->count, by_job), job, &at) ? &webhooks->items[at]
-                                                                                   : NULL;
+    return sorted_lookup(SORTED(webhooks->items, webhooks->count, sorted_by_text), job);
 }
 
 static const char *own_name(const struct trigger_sources *sources)

@@ -61,8 +61,8 @@ struct webhook_secret {
     uint8_t data[WEBHOOK_SECRET_SIZE_MAX];
 };
 
-struct webhook_endpoint { // a copy of struct definition_webhook without pointers
-    char job[NAME_JOB_SIZE];
+struct webhook_endpoint {    // a copy of struct definition_webhook without pointers
+    char job[NAME_JOB_SIZE]; // must be the first member
     struct hash definition, token;
     struct share_owner owner; // the key of the job
     uint16_t port;            // 0 if this node is named as a gateway but may not be one

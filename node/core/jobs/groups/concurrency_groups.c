@@ -84,11 +84,6 @@ static bool is_owner(const struct groups *groups, const char *group, const struc
     return first && node_id_equal(first, id);
 }
 
-static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b_count, size_t size)
-{
-    return a_count == b_count && (!a_count || memcmp(a, b, a_count * size) == 0);
-}
-
 static bool is_in_group(const struct jobs *jobs, const struct job *job, const char *group)
 {
     const struct definition *definition = job && job->row ? jobs_definition(jobs, job) : NULL;
@@ -163,8 +158,10 @@ static void update_view(struct groups *groups)
          !fleet_is_out(groups->net->fleet) && (node = directory_next(&self->directory, node));)
         add_to_view(groups, node, &view);
     groups->view = view;
-    if (!is_same_array(old.members, old.member_count, view.members, view.member_count, sizeof *old.members) ||
-        !is_same_array(old.owners, old.owner_count, view.owners, view.owner_count, sizeof *old.owners))
+    if (!bytes_equal(bytes_of(old.members, old.member_count * sizeof *old.members),
+                     bytes_of(view.members, view.member_count * sizeof *view.members)) ||
+        !bytes_equal(bytes_of(old.owners, old.owner_count * sizeof *old.owners),
+                     bytes_of(view.owners, view.owner_count * sizeof *view.owners)))
         view_changed(groups);
     free(old.members);
     free(old.owners);

@@ -155,14 +155,9 @@ struct hash owner_view_peers_hash(const struct jobs *jobs)
     return hash_view(jobs, false);
 }
 
-static int compare_view_node(const void *element, const void *id)
-{
-    return sorted_by_node(&((const struct owner_view_node *)element)->rank.id, id);
-}
-
 const struct owner_view_node *owner_view_find(const struct owner_view *view, const struct node_id *id)
 {
-    return sorted_lookup(SORTED(view->nodes, view->count, compare_view_node), id);
+    return sorted_lookup(SORTED(view->nodes, view->count, sorted_by_node), id);
 }
 
 static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry)
@@ -171,7 +166,7 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
     size_t at = view->count;
     if (!describe(jobs, view, entry, &node))
         return;
-    while (at && compare_view_node(&view->nodes[at - 1], &entry->id) > 0)
+    while (at && sorted_by_node(&view->nodes[at - 1], &entry->id) > 0)
         at--;
     *SORTED_INSERT(view->nodes, view->count, view->capacity, at) = node;
 }

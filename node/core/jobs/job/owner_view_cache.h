@@ -14,8 +14,8 @@ struct jobs;
 
 // A node that takes part in the ranking: it has been heard from, is not dead, and has a valid key
 struct owner_view_node {
+    struct rendezvous_node rank; // must be the first member, for sorted_by_node()
     const struct directory_node *entry;
-    struct rendezvous_node rank;
     const struct member_zones *zones; // the time zones that the node lacks
     const struct features *features;
     uint32_t clock_error_ms;

@@ -270,16 +270,13 @@ static int by_job_and_due(const void *left, const void *right)
     const struct decision *a = left, *b = right;
     const int64_t a_ms = a->occurrence->due_ms, b_ms = b->occurrence->due_ms;
     const int order = strcmp(a->occurrence->job, b->occurrence->job);
-    return order          ? order
-           : a_ms != b_ms ? (a_ms > b_ms) - (a_ms < b_ms)
-                          : (a->index > b->index) - (a->index < b->index);
+    return order ? order : a_ms != b_ms ? ORDER_OF(a_ms, b_ms) : ORDER_OF(a->index, b->index);
 }
 
 static int by_round(const void *left, const void *right)
 {
     const struct decision *a = left, *b = right;
-    return a->round != b->round ? (a->round > b->round) - (a->round < b->round)
-                                : (a->index > b->index) - (a->index < b->index);
+    return a->round != b->round ? ORDER_OF(a->round, b->round) : ORDER_OF(a->index, b->index);
 }
 
 // Returns the claims and skip records in the order of writing, each in the first round that does not put it

@@ -291,7 +291,7 @@ struct candidate { // the next task of a chunk, or one that waits on this node
 };
 
 struct executor {
-    struct owner_view_node node;
+    struct owner_view_node node; // must be the first member
     const struct resources *capacity;
     uint64_t used[RESOURCES_COUNT_MAX]; // by our tasks, in the order of `capacity`
     size_t task_count;
@@ -322,16 +322,11 @@ static int by_rank(const void *left, const void *right)
     return 0;
 }
 
-static int by_id(const void *executor, const void *id)
-{
-    return sorted_by_node(&((const struct executor *)executor)->node.rank.id, id);
-}
-
 static int by_load(const void *left, const void *right)
 {
     const struct executor *a = left, *b = right;
     ORDER(task_count);
-    return by_id(a, &b->node.rank.id);
+    return sorted_by_node(a, b);
 }
 
 static void wake_chunk(struct choice *choice, struct task_backlog_chunk *chunk)
@@ -428,7 +423,7 @@ static void count_load(struct choice *choice, const struct task_backlog_chunk *c
     for (size_t i = 0, at; chunk->open_count && i < chunk->count; i++) {
         const struct node_id *id = &chunk->tasks[i].executor;
         if (node_id_is_zero(id) || chunk->tasks[i].is_held ||
-            !sorted_find(SORTED(choice->nodes, choice->node_count, by_id), id, &at))
+            !sorted_find(SORTED(choice->nodes, choice->node_count, sorted_by_node), id, &at))
             continue;
         struct executor *executor = &choice->nodes[at];
         executor->task_count++;
