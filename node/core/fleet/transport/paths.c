@@ -161,10 +161,7 @@ void paths_on_dial_back(struct net *net, const struct node_id *from)
 
 static bool may_use_relay(const struct path *path)
 {
-    for (size_t i = 0; i < path->count; i++)
-        if (!path->queue[i].is_direct)
-            return true;
-    return false;
+    return FIND_BY(path->queue, path->count, is_direct, &(bool){false}) != NULL;
 }
 
 // Returns true if the node is only ever dialled: it is offline, or it is a clone of this node.

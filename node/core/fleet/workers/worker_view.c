@@ -6,6 +6,7 @@
 #include "crdt/event_match.h"
 #include "crdt/permission_check.h"
 #include "crdt/secret_reach.h"
+#include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/workers/upstream_outlines.h"
 #include "proto/base/sorted_array.h"
@@ -153,8 +154,7 @@ void views_on_job(struct worker_views *views, struct table_job *row)
                              .selector = definition->node[0] ? NULL : copy_selector(definition),
                              .has_secrets = definition->secret_count > 0};
     memcpy(job->pin, definition->node, sizeof job->pin);
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        job->has_member_trigger |= definition->triggers[i].kind == DEFINITION_MEMBER;
+    job->has_member_trigger = due_count_kind(definition, DEFINITION_MEMBER) > 0;
 }
 
 uint64_t views_generation(const struct self *self)
@@ -307,14 +307,12 @@ static void add_common(struct worker_views *views, struct view_set *set, struct 
 {
     const struct self *self = views->self;
     const struct definition *definition = table_definition(&self->table, row);
-    size_t event_count = 0;
+    const size_t event_count = due_count_kind(definition, DEFINITION_EVENT) ? self->events.count : 0;
     add_row(set, row);
     add_upstreams(views, set, definition);
     for (const struct table_run_request *request = NULL; (request = next_request(views, row, request));)
         if (!request->body.target_count)
             add(set, request->record->stamp, &request->record->id);
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        event_count = definition->triggers[i].kind == DEFINITION_EVENT ? self->events.count : event_count;
     for (size_t i = 0; i < event_count; i++)
         if (listens_to(self, definition, self->events.items[i]))
             add(set, self->events.items[i]->stamp, &self->events.items[i]->id);

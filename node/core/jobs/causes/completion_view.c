@@ -95,10 +95,7 @@ void completions_view_init(struct completions_view *view, const struct trigger_s
 static bool has_join(const struct trigger_sources *sources, const struct job *job)
 {
     const struct definition *definition = jobs_definition(sources->jobs, job);
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        if (definition->triggers[i].all)
-            return true;
-    return false;
+    return FIND_BY(definition->triggers, definition->trigger_count, all, &(bool){true}) != NULL;
 }
 
 void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,

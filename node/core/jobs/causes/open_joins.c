@@ -75,10 +75,7 @@ static bool is_due(const struct join_key *key, const struct upstream_trigger *of
 
 static bool is_unsaved(const struct join_key *key)
 {
-    for (size_t i = 0; i < key->part_count; i++)
-        if (key->parts[i].is_unsaved)
-            return true;
-    return false;
+    return FIND_BY(key->parts, key->part_count, is_unsaved, &(bool){true}) != NULL;
 }
 
 static bool needs_proofs(const struct join_key *key)

@@ -296,14 +296,6 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
     return count;
 }
 
-static bool is_in_forecast(const struct forecast *forecast, const struct queue_entry *entry)
-{
-    for (size_t i = 0; i < forecast->count; i++)
-        if (forecast->items[i].entry == entry)
-            return true;
-    return false;
-}
-
 uint32_t queue_view_limit(uint32_t requested)
 {
     return requested ? MIN_OF(requested, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
@@ -325,7 +317,8 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
     // Add the job's pending attempts that the forecast did not list: those too far back in the queue, and
     // those that wait for a permit of their concurrency group.
     for (size_t i = 0; left && job && i < job->pending.count; i++) {
-        if (!job->pending.items[i].entry || is_in_forecast(&forecast, job->pending.items[i].entry))
+        if (!job->pending.items[i].entry ||
+            FIND_BY(forecast.items, forecast.count, entry, &job->pending.items[i].entry))
             continue;
         emit_entry(schedule, view, &(struct forecast_item){.entry = job->pending.items[i].entry});
         left--;
