@@ -42,17 +42,12 @@ bool settled_replicas_equal(const struct settled_replicas *a, const struct settl
     return memcmp(a->keys, b->keys, sizeof a->keys) == 0 && a->is_per_node == b->is_per_node;
 }
 
-static bool has_key(const struct settled_replicas *replicas, uint32_t key)
-{
-    for (size_t i = 0; i < COUNT_OF(replicas->keys); i++)
-        if (replicas->keys[i] == key)
-            return true;
-    return false;
-}
-
 bool settled_replicas_has(const struct settled_replicas *replicas, const struct node_id *node)
 {
-    return has_key(replicas, node_key(node));
+    for (size_t i = 0; i < COUNT_OF(replicas->keys); i++)
+        if (replicas->keys[i] == node_key(node))
+            return true;
+    return false;
 }
 
 bool settled_replicas_expect(const struct settled_replicas *replicas, const struct node_id *signer)
@@ -147,13 +142,13 @@ bool settled_jobs_mark_foreign(struct settled_jobs *settled, const char *job, co
 void settled_jobs_drop_node(struct settled_jobs *settled, const struct node_id *self,
                             const struct node_id *node)
 {
-    uint32_t own = node_key(self), other = node_key(node);
     size_t kept = 0;
     for (size_t i = 0; i < settled->count; i++) {
         struct settled_job job = settled->items[i];
         job.stand_ins = 0;
-        bool is_affected = has_key(&job.replicas, other) ||
-                           (job.replicas.is_per_node && (job.stale_ms || has_key(&job.replicas, own)));
+        bool is_affected =
+            settled_replicas_has(&job.replicas, node) ||
+            (job.replicas.is_per_node && (job.stale_ms || settled_replicas_has(&job.replicas, self)));
         if (!is_affected)
             settled->items[kept++] = job;
     }
