@@ -1,9 +1,8 @@
 #include "node/core/jobs/voting/vote_round.h"
 
-#include <stdio.h>
-
 #include "crdt/directory_node.h"
 #include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/membership/voter_view.h"
 #include "node/core/fleet/state/self.h"
 
 static bool is_reachable(const struct voter *voter, const struct node_id *node)
@@ -126,19 +125,16 @@ bool vote_round_lacks_voters(const struct vote_round *round)
     return round->list.count - count_of(round, VOTE_NO_ANSWER) < voter_list_majority(&round->list);
 }
 
-struct names {
-    char text[LIMIT_VOTER_COUNT_MAX * (NAME_SIZE + 2)];
-};
-
 // Lists the voters whose answer is in the bit set `answers`.
-static struct names names_of(const struct vote_round *round, const struct voter *voter, unsigned answers)
+static struct reason_text names_of(const struct vote_round *round, const struct voter *voter,
+                                   unsigned answers)
 {
-    struct names names = {{0}};
-    for (size_t i = 0, size = 0; i < round->list.count; i++)
+    const char *names[LIMIT_VOTER_COUNT_MAX] = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < round->list.count; i++)
         if (answers >> round->answers[i] & 1)
-            size += (size_t)snprintf(names.text + size, sizeof names.text - size, "%s%s", size ? ", " : "",
-                                     fleet_node_name(voter->fleet, &round->list.nodes[i]));
-    return names;
+            names[count++] = fleet_node_name(voter->fleet, &round->list.nodes[i]);
+    return voter_view_join(names, count);
 }
 
 struct reason vote_round_explain(const struct vote_round *round, const struct voter *voter)
