@@ -123,7 +123,6 @@ static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_ta
 
 static void start_query(struct permit_table *table, struct permit_table_row *row, uint64_t now_ms)
 {
-    row->tries = row->query ? (uint8_t)MIN_OF(row->tries + 1, UINT8_MAX) : 0;
     while (!row->query)
         row->query = ++table->query;
     row->queried_ms = now_ms;

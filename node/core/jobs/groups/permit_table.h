@@ -49,7 +49,6 @@ struct permit_table_row {
     bool is_suspect;
     bool must_send;   // the node must be told the current state of its permit requests
     bool opened_link; // set by the caller: a link was opened only to query this node
-    uint8_t tries;    // number of times the current query was repeated
     // The start counter of the agent that sent the latest permit list, and the serial number of that list;
     // both 0 if no list was received
     uint64_t generation, serial;

@@ -97,7 +97,7 @@ static void polls_are_limited_and_retried(void **state)
     now_ms += PERMIT_TABLE_GATHER_MS;
     assert_int_equal(permit_table_decide(&permit_table, 1, now_ms), now_ms + PERMIT_TABLE_RETRY_MS);
     (void)permit_table_decide(&permit_table, 1, now_ms += PERMIT_TABLE_RETRY_MS);
-    assert_int_equal(permit_table.rows[0].tries, 1);
+    assert_int_equal(permit_table.rows[0].queried_ms, now_ms);
     assert_false(permit_table.rows[1].query);
 }
 
