@@ -239,15 +239,14 @@ bool links_address(const struct net *net, const struct node_id *node, struct add
            fleet_address(net->fleet, node, ret_address);
 }
 
-struct link *links_test(struct net *net, const struct node_id *node, const struct address *address)
+void links_test(struct net *net, const struct node_id *node, const struct address *address)
 {
     // Workers get half of the sockets for tests.
     if (net->links.pools[LINK_TESTING].count >= socket_share(net) >> fleet_is_worker(net->fleet, node))
-        return NULL;
+        return;
     struct link *link = open_at(net, node, address);
     link->is_test = true;
     link_table_move(&net->links, link, LINK_TESTING);
-    return link;
 }
 
 struct link *links_dial(struct net *net, const struct node_id *node)
@@ -273,7 +272,7 @@ void links_identify(struct net *net, const struct address *address)
     LINKS_FOR_POOL (link, &net->links, LINK_TESTING)
         if (address_equal(&link->dialed, address))
             return;
-    (void)links_test(net, &(struct node_id){0}, address);
+    links_test(net, &(struct node_id){0}, address);
 }
 
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)

@@ -124,8 +124,8 @@ void links_touch(struct net *net, struct link *link); // records that the link i
 // Gets the address at which the node is dialled. Returns false if its address or key is unknown.
 bool links_address(const struct net *net, const struct node_id *node, struct address *ret_address);
 struct link *links_dial(struct net *net, const struct node_id *node); // NULL if links_address() fails
-// Dials only to see whether `node` answers. Returns NULL if too many tests are in progress.
-struct link *links_test(struct net *net, const struct node_id *node, const struct address *address);
+// Dials only to see whether `node` answers. Does nothing if too many tests are in progress.
+void links_test(struct net *net, const struct node_id *node, const struct address *address);
 
 static inline bool links_is_relayed(const struct link *link)
 {

@@ -14,7 +14,7 @@ static void check(void *context, struct timeout *timer)
     (void)timer;
     if (!links_find_node(net, node) && links_address(net, node, &address) &&
         closed_port_is_telling(net->fleet->gossip, gossip_find(net->fleet->gossip, node), &address))
-        (void)links_test(net, node, &address);
+        links_test(net, node, &address);
 }
 
 void port_check_on_closed(struct net *net, uint64_t id, enum event_stream_end end)

@@ -29,7 +29,7 @@ void reachability_on_request(struct net *net, const struct node_id *from)
     path->tested_ms = net->self->now_ms;
     struct address address;
     if (links_address(net, from, &address))
-        (void)links_test(net, from, &address);
+        links_test(net, from, &address);
 }
 
 void reachability_on_test_closed(struct net *net, const struct link *link)

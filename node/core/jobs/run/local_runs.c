@@ -222,9 +222,8 @@ void runs_settled(struct runs *runs)
     }
 }
 
-size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only)
+void runs_cancel(struct runs *runs, const char *job, const struct run_id *only)
 {
-    size_t count = 0;
     for (size_t i = 0; i < runs->count; i++) {
         struct run *run = runs->items[i];
         bool is_selected = only ? run_id_equal(&run->id, only) : strcmp(run->job, job) == 0;
@@ -232,9 +231,7 @@ size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only
             continue;
         run->is_cancelled = true;
         runs_signal(runs, run, FRAME_TERM);
-        count++;
     }
-    return count;
 }
 
 void runs_stop_service(struct runs *runs, struct run *run, const char *reason)

@@ -144,9 +144,8 @@ void runs_signal(struct runs *runs, const struct run *run, enum frame_signal act
 // Returns true if the occurrence's due time is far in the future. This means that the run was started while
 // the clock was wrongly set ahead.
 bool runs_is_future(const struct runs *runs, const struct attempts_key *key);
-// Asks the runner to stop the run `only`, or all runs of `job` if `only` is NULL. Returns the number of runs
-// signaled.
-size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only);
+// Asks the runner to stop the run `only`, or all runs of `job` if `only` is NULL.
+void runs_cancel(struct runs *runs, const char *job, const struct run_id *only);
 
 // Frees a finished run. A small struct run_end is kept in its place until the run's result is on disk.
 void runs_end(struct runs *runs, struct run *run);

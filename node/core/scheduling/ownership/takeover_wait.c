@@ -18,7 +18,7 @@
 // Returns true if the peer has been silent for too long. A peer that replies about other jobs is merely busy,
 // so each of its replies restarts the wait, up to TAKEOVER_SILENT_TRIES requests.
 static bool is_overdue(const struct takeovers *takeovers, const struct job_takeover_peer *peer,
-                       const struct peer_state *state, uint64_t *ret_silent_ms)
+                       const struct peer_state *state)
 {
     const uint64_t now_ms = takeovers->self->now_ms;
     bool is_known_silent = stall_is_active(takeovers->fleet, &peer->id) ||
@@ -26,7 +26,6 @@ static bool is_overdue(const struct takeovers *takeovers, const struct job_takeo
                            takeovers->fleet->stall.state == MEMBER_STALL_NO_LINKS ||
                            (state && now_ms < state->takeover_silent_until_ms);
     uint64_t since_ms = MAX_OF(peer->asked_ms, state ? state->takeover_reply_ms : 0);
-    *ret_silent_ms = now_ms - peer->asked_ms;
     uint64_t wait_ms = is_known_silent ? TAKEOVER_WAIT_SHORT_MS : TAKEOVER_WAIT_MS;
     if (stall_of(takeovers->fleet, &peer->id) == MEMBER_STALL_NO_LINKS)
         wait_ms = TAKEOVER_WAIT_NO_LINKS_MS;
@@ -36,10 +35,10 @@ static bool is_overdue(const struct takeovers *takeovers, const struct job_takeo
 bool takeover_wait_on_silence(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
 {
     struct peer_state *state = peers_find(&takeovers->net->peers, &peer->id);
-    uint64_t silent_ms;
+    const uint64_t silent_ms = takeovers->self->now_ms - peer->asked_ms;
     if (peer->sent && peer->tries < TAKEOVER_SILENT_TRIES)
         peer->tries++;
-    if (!peer->is_overdue && is_overdue(takeovers, peer, state, &silent_ms)) {
+    if (!peer->is_overdue && is_overdue(takeovers, peer, state)) {
         peer->is_overdue = true;
         contact_history_on_silence(takeovers->fleet, &peer->id);
         event_log_add(takeovers->self, job, NULL, REASON_LOG_TAKEOVER_UNANSWERED,

@@ -130,11 +130,12 @@ static void cancel_stops_only_the_active_runs_of_the_job(void **state)
     struct run *first = start(backup, 1), *over = start(backup, 2), *other = start(report, 1);
     over->progress.state = ATTEMPT_ENDED;
     support_core_drain(core);
-    assert_int_equal(runs_cancel(&core->runs, "main/backup", NULL), 1);
+    runs_cancel(&core->runs, "main/backup", NULL);
     assert_memory_equal(&support_core_next_frame(core, FRAME_SIGNAL)->run, &first->id, sizeof first->id);
     assert_true(first->is_cancelled && !over->is_cancelled && !other->is_cancelled);
-    assert_int_equal(runs_cancel(&core->runs, "", &other->id), 1);
-    assert_true(other->is_cancelled);
+    first->is_cancelled = false;
+    runs_cancel(&core->runs, "", &other->id);
+    assert_true(!first->is_cancelled && !over->is_cancelled && other->is_cancelled);
 }
 
 static void far_future_due_time_is_attributed_to_a_wrong_clock(void **state)
