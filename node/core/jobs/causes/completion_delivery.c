@@ -29,8 +29,7 @@ struct holders {
 static void add_holders_of(struct trigger_sources *sources, const struct job *job, struct holders *holders)
 {
     struct node_id replicas[REPLICATION_HOLDER_MAX];
-    const char *name = job->name;
-    size_t count = replication_find_holders(sources->ledger, &name, 1, replicas);
+    size_t count = replication_find_holders(sources->ledger, job->name, replicas);
     for (size_t i = 0; i < count; i++)
         SORTED_GET_NODE(holders->ids, holders->count, holders->capacity, &replicas[i]);
     for (const struct directory_node *node = NULL;

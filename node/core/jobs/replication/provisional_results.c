@@ -27,7 +27,7 @@ void provisional_deinit(struct provisional *provisional)
 void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job)
 {
     struct node_id holders[REPLICATION_HOLDER_MAX];
-    size_t count = replication_find_holders(ledger, &job, 1, holders);
+    size_t count = replication_find_holders(ledger, job, holders);
     CLEANUP(buffer_deinit) struct buffer envelope = {0};
     if (!count)
         return;

@@ -102,10 +102,10 @@ static size_t find_holders(struct ledger *ledger, const char *const *jobs, size_
     return count;
 }
 
-size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,
+size_t replication_find_holders(struct ledger *ledger, const char *job,
                                 struct node_id holders[REPLICATION_HOLDER_MAX])
 {
-    return find_holders(ledger, jobs, job_count, false, holders);
+    return find_holders(ledger, &job, 1, false, holders);
 }
 
 uint64_t replication_turn_ms(struct ledger *ledger, const char *name)

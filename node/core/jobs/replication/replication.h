@@ -102,10 +102,10 @@ void replication_send_all(struct ledger *ledger, const struct node_id *to);
 
 // Finds the current replicas of a job, even a deleted one. Returns false if the job table has no such name.
 bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);
-// Lists the peers that must receive a record about `jobs`, and returns their number. These are each job's
+// Lists the peers that must receive a record about `job`, and returns their number. These are the job's
 // replicas, and its owner or the node that is taking it over. A node that is taking over must receive this
 // node's results before this node's reply to the takeover request.
-size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,
+size_t replication_find_holders(struct ledger *ledger, const char *job,
                                 struct node_id holders[REPLICATION_HOLDER_MAX]);
 // Returns how long a record of the job waits before this node dials a replica for it, in ms; usually 0.
 uint64_t replication_turn_ms(struct ledger *ledger, const char *name);

@@ -92,7 +92,7 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
             return count;
         if (strcmp(job, last) == 0)
             continue;
-        size_t own_count = replication_find_holders(runs->ledger, &job, 1, own), before = holder_count;
+        size_t own_count = replication_find_holders(runs->ledger, job, own), before = holder_count;
         for (size_t i = 0; i < own_count; i++)
             if (!replication_add_holder(runs->ledger, &own[i], holders, &holder_count) && before)
                 return count;

@@ -203,7 +203,7 @@ static void records_are_sent_to_every_replica_of_each_job(void **state)
     for (size_t i = 0; i < core->jobs.count; i++) {
         const char *name = core->jobs.items[i]->name;
         struct node_id holders[REPLICATION_HOLDER_MAX];
-        size_t count = replication_find_holders(&core->ledger, &name, 1, holders);
+        size_t count = replication_find_holders(&core->ledger, name, holders);
         for (size_t k = 0; k < count; k++)
             assert_true(support_core_count_sent(core, &holders[k], MESSAGE_STORE) > 0);
     }
