@@ -117,7 +117,7 @@ static uint64_t digest_of(const struct jobs *jobs, struct members_node *member)
     return digest;
 }
 
-static struct hash hash_view(const struct jobs *jobs, bool has_workers)
+struct hash owner_view_hash(const struct jobs *jobs, bool has_workers)
 {
     const struct members *members = gossip_members(jobs->fleet->gossip);
     struct hasher hasher;
@@ -143,16 +143,6 @@ static struct hash hash_view(const struct jobs *jobs, bool has_workers)
             sum += digest_of(jobs, nodes[i]);
     hasher_add_u64(&hasher, sum);
     return hasher_finish(&hasher);
-}
-
-struct hash owner_view_hash(const struct jobs *jobs)
-{
-    return hash_view(jobs, true);
-}
-
-struct hash owner_view_peers_hash(const struct jobs *jobs)
-{
-    return hash_view(jobs, false);
 }
 
 const struct owner_view_node *owner_view_find(const struct owner_view *view, const struct node_id *id)

@@ -42,10 +42,9 @@ struct owner_view {
 };
 
 // Returns a hash of all node state that affects ownership. Membership changes often, but jobs need re-ranking
-// only when this hash changes.
-struct hash owner_view_hash(const struct jobs *jobs);
-// Like owner_view_hash(), for the jobs that cannot run on workers. Nothing that a worker does changes it.
-struct hash owner_view_peers_hash(const struct jobs *jobs);
+// only when this hash changes. Without `has_workers`, the hash is for the jobs that cannot run on
+// workers, and nothing that a worker does changes it.
+struct hash owner_view_hash(const struct jobs *jobs, bool has_workers);
 // Returns the cached list of the nodes that take part in owner ranking, rebuilding it if it is out of date.
 // The next call may invalidate the result.
 const struct owner_view *owner_view_get(struct jobs *jobs);

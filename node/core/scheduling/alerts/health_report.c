@@ -246,7 +246,7 @@ void health_report_tick(struct schedule *schedule)
         !fleet_is_settled(schedule->fleet)) {
         health->view = schedule->jobs->owners.fingerprint;
         health->view_ms = schedule->self->now_ms;
-        const struct hash peers_view = owner_view_peers_hash(schedule->jobs);
+        const struct hash peers_view = owner_view_hash(schedule->jobs, false);
         if (!hash_equal(&health->peers_view, &peers_view) || !fleet_is_settled(schedule->fleet))
             health->peers_view_ms = schedule->self->now_ms;
         health->peers_view = peers_view;

@@ -166,7 +166,7 @@ static void throttle(struct takeovers *takeovers)
 bool owner_has_changed(struct takeovers *takeovers)
 {
     const struct hash before = takeovers->jobs->owners.fingerprint;
-    takeovers->jobs->owners.fingerprint = owner_view_hash(takeovers->jobs);
+    takeovers->jobs->owners.fingerprint = owner_view_hash(takeovers->jobs, true);
     throttle(takeovers);
     return !hash_equal(&before, &takeovers->jobs->owners.fingerprint);
 }
