@@ -21,7 +21,6 @@
 #include "proto/record/member_records.h"
 #include "proto/record/transient_job.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -519,23 +518,6 @@ struct occurrence_id jobs_occurrence_id(const struct job *job, const struct atte
 {
     const struct ledger_occurrence occurrence = jobs_occurrence(job, key);
     return occurrence_id_of(&occurrence);
-}
-
-struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
-                                 int64_t decided_ms)
-{
-    struct ledger_cursor cursor = {.incarnation = job->incarnation,
-                                   .schedule_version = jobs_key(jobs, job, trigger).schedule_version,
-                                   .trigger = trigger,
-                                   .target = jobs_target(jobs, job),
-                                   .decided_ms = decided_ms,
-                                   .epoch = job->ownership.epoch};
-    if (trigger < job->trigger_count && job->triggers[trigger].cursor.claimed_ms <= decided_ms) {
-        cursor.claimed_ms = job->triggers[trigger].cursor.claimed_ms;
-        cursor.local_ms = job->triggers[trigger].cursor.local_ms;
-    }
-    snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
-    return cursor;
 }
 
 void jobs_wake(struct jobs *jobs, struct job *job)

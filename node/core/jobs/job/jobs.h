@@ -420,10 +420,6 @@ int64_t jobs_labelled_ms(const struct jobs *jobs, const struct job *job);
 // Returns the ledger occurrence that an attempt table key refers to.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct attempts_key *key);
-// Builds a cursor record for the ledger. It says that all of the trigger's due times up to `decided_ms` have
-// been claimed or skipped.
-struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
-                                 int64_t decided_ms);
 
 // Returns a resource that the job demands and the node does not advertise enough of, or NULL if all fit.
 const struct resources_item *jobs_find_shortage(const struct fleet *fleet,

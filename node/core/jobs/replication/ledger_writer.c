@@ -12,6 +12,7 @@
 #include "proto/record/incarnation.h"
 #include "proto/record/ledger_records.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -116,6 +117,16 @@ void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const st
 void ledger_writer_cursor(struct ledger *ledger, const struct job *job, uint16_t trigger, int64_t decided_ms)
 {
     assert(incarnation_exists(job->incarnation)); // peers reject any other cursor
-    *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) =
-        jobs_cursor(ledger->jobs, job, trigger, decided_ms);
+    struct ledger_cursor cursor = {.incarnation = job->incarnation,
+                                   .schedule_version = jobs_key(ledger->jobs, job, trigger).schedule_version,
+                                   .trigger = trigger,
+                                   .target = jobs_target(ledger->jobs, job),
+                                   .decided_ms = decided_ms,
+                                   .epoch = job->ownership.epoch};
+    if (trigger < job->trigger_count && job->triggers[trigger].cursor.claimed_ms <= decided_ms) {
+        cursor.claimed_ms = job->triggers[trigger].cursor.claimed_ms;
+        cursor.local_ms = job->triggers[trigger].cursor.local_ms;
+    }
+    snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
+    *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = cursor;
 }

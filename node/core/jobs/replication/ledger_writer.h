@@ -39,6 +39,7 @@ void ledger_writer_apply_result(struct jobs *jobs, struct job *job, const struct
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
 void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip);
 void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip);
+// Queues a record that all of the trigger's due times up to `decided_ms` have been claimed or skipped.
 void ledger_writer_cursor(struct ledger *ledger, const struct job *job, uint16_t trigger, int64_t decided_ms);
 
 #endif
