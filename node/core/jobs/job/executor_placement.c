@@ -28,19 +28,12 @@ bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, c
     return !request || node_id_is_among(node, request->targets, request->target_count);
 }
 
-// Returns true if the run repeats one that has already succeeded for `id`, which is a task's target or a
-// node.
-static bool is_done(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *id)
+bool placement_is_done(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *id)
 {
     const struct table_run_request *row =
         key->trigger == OCCURRENCE_RUN_REQUEST ? jobs_find_request(jobs, &key->cause) : NULL;
     return row && (node_id_is_among(id, row->body.done, row->body.done_count) ||
                    (!spread_task_of(id).number && node_filter_has(row->body.done_nodes, id)));
-}
-
-bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task)
-{
-    return is_done(jobs, task, &task->target);
 }
 
 static bool is_pinned(const struct attempts_key *key)
@@ -249,7 +242,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
         .is_second_choice = !is_preferred,
         .is_other = !is_self && run_target_of(&choice->request->key->target) == RUN_ANY_NODE,
         .place = rendezvous_draw(&choice->key, &node->rank)};
-    candidate.task_count = is_done(choice->jobs, choice->request->key, id);
+    candidate.task_count = placement_is_done(choice->jobs, choice->request->key, id);
     for (size_t i = 0; i < choice->executor_count; i++)
         candidate.task_count += node_id_equal(&choice->executors[i], id);
     candidate.delays_retry = candidate.is_full && !candidate.task_count &&

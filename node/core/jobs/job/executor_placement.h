@@ -62,8 +62,9 @@ const struct run_request *placement_find_request(const struct jobs *jobs, const 
 // Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
 // them.
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);
-// Returns true if the task belongs to a retry of a run in which it has succeeded.
-bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task);
+// Returns true if the run repeats one that has already succeeded for `id`, which is a task's target or a
+// node.
+bool placement_is_done(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *id);
 
 // Chooses a node for the attempt. Returns false unless there is one that can be the job's user.
 bool placement_find_account(struct jobs *jobs, const struct job *job, const struct attempts_key *key,

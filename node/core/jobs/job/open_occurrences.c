@@ -321,11 +321,6 @@ int64_t open_decided_ms(const struct job *job, const struct trigger_state *state
 
 // --- reviews ---
 
-struct reason open_explain(const struct jobs *jobs, const struct job *job)
-{
-    return reason_make(REASON_MAY_HAVE_RUN, evidence_awaited_name(jobs, job));
-}
-
 void open_review_soon(struct job *job)
 {
     if (job->open)

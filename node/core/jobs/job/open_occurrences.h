@@ -97,8 +97,6 @@ int64_t open_decided_ms(const struct job *job, const struct trigger_state *state
 struct open_item *open_find(const struct job *job, const struct open_item *item);
 // Removes a listed item. If `rest` is not NULL, it takes the item's place.
 void open_replace(struct job *job, struct open_item *item, const struct open_item *rest);
-// Returns why an occurrence of the job is open.
-struct reason open_explain(const struct jobs *jobs, const struct job *job);
 
 // Requests a review of the job at the next tick, because more may be known now.
 void open_review_soon(struct job *job);

@@ -50,12 +50,6 @@ static const struct label *find_missing(const struct directory_node *node, const
     return NULL;
 }
 
-static bool is_named(const struct explainer *state, const struct directory_node *node)
-{
-    const char *name = state->definition->node;
-    return !name[0] || strcmp(name, node->name) == 0;
-}
-
 struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
                                   const char *name)
 {
@@ -143,7 +137,7 @@ static void explain_name(struct explainer *state)
     size_t count = 0;
     add(state, reason_make(REASON_NODE_UNKNOWN, typo.typed));
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
-        if (is_named(state, node))
+        if (strcmp(typo.typed, node->name) == 0)
             return;
         if (fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT && count++ < EXPLAIN_GUESS_MAX)
             typo_offer(&typo, node->name);

@@ -3,6 +3,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/ledger/history_page.h"
@@ -49,7 +50,8 @@ static void add_rows(const struct api *api, const struct answer *answer, const s
         if (item->first_ms > until_ms || !clip_to_unrecorded(job, history, since_ms, &row))
             continue;
         snprintf(row.job, sizeof row.job, "%s", job->name);
-        row.reason = base_copy_text(open_explain(api->jobs, job).packed);
+        row.reason =
+            base_copy_text(reason_make(REASON_MAY_HAVE_RUN, evidence_awaited_name(api->jobs, job)).packed);
         *APPEND(history->items, history->count, history->capacity) = row;
     }
 }

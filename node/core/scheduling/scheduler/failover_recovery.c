@@ -285,12 +285,6 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
                : LEDGER_OPEN;
 }
 
-static struct reason explain_unreachable(const struct schedule *schedule, const struct attempt *attempt)
-{
-    return reason_make(REASON_NODE_UNREACHABLE, fleet_node_name(schedule->fleet, &attempt->executor),
-                       fleet_node_name(schedule->fleet, &schedule->self->id));
-}
-
 static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,
                       enum ledger_status status)
 {
@@ -312,7 +306,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
     else if (plan->attempt > 1 && !plan->is_lost)
         reason = reason_make(REASON_RETRY_NO_NODE, plan->attempt);
     else if (remote_dispatch_is_unreachable(schedule, &plan->open->executor))
-        reason = explain_unreachable(schedule, plan->open);
+        reason = reason_make(REASON_NODE_UNREACHABLE, fleet_node_name(schedule->fleet, &plan->open->executor),
+                             fleet_node_name(schedule->fleet, &schedule->self->id));
     else
         reason = reason_make(plan->is_lost ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
                              fleet_node_name(schedule->fleet, &plan->open->executor));

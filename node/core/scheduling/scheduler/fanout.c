@@ -100,7 +100,7 @@ static void add_if_new(struct fanout *fanout, struct task_item item)
 {
     struct attempts_key key = fanout->key;
     key.target = item.target;
-    if (placement_is_task_done(fanout->schedule->jobs, &key))
+    if (placement_is_done(fanout->schedule->jobs, &key, &key.target))
         return;
     const struct attempts_row *task = attempts_find(&fanout->job->attempts, &key);
     if (task && !rollout_must_repeat(jobs_definition(fanout->schedule->jobs, fanout->job),
