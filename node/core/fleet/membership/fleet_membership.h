@@ -76,8 +76,7 @@ bool fleet_is_drained(const struct fleet *fleet, const struct directory_node *no
 // Returns true if this node accepts jobs. It does not if it is drained, has no slots, or its disk is full or
 // failed.
 bool fleet_takes_work(const struct fleet *fleet);
-bool fleet_is_alone(const struct fleet *fleet);    // true if this node knows of no other live member
-bool fleet_is_isolated(const struct fleet *fleet); // true if no peer answers this node
+bool fleet_is_alone(const struct fleet *fleet); // true if this node knows of no other live member
 // Returns true once every known peer has either replied or timed out since this node started or woke from
 // suspend.
 bool fleet_is_settled(const struct fleet *fleet);

@@ -226,11 +226,6 @@ void fleet_send_failed(struct fleet *fleet, const struct address *to)
             gossip_send_failed(fleet->gossip, &members->nodes[i]->id);
 }
 
-bool fleet_is_isolated(const struct fleet *fleet)
-{
-    return gossip_is_isolated(fleet->gossip);
-}
-
 bool fleet_is_settled(const struct fleet *fleet)
 {
     return gossip_is_settled(fleet->gossip);
@@ -369,7 +364,7 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
     if (fleet->self->address_count)
         address_print(&fleet->self->addresses[0], address);
     member->self = true;
-    member->isolated = fleet_is_isolated(fleet);
+    member->isolated = gossip_is_isolated(fleet->gossip);
     member->accepts_work = fleet_takes_work(fleet);
     member->clock_trusted = clock_is_trusted(fleet->self);
     member->clock_offset_ms = -fleet->self->clock.offset_ms;

@@ -91,7 +91,7 @@ static size_t find_ports(const struct net *net, uint16_t ports[DISCOVERY_PORT_CO
     return count;
 }
 
-static void broadcast(struct net *net, bool is_isolated)
+void discovery_broadcast(struct net *net, bool is_isolated)
 {
     uint16_t ports[DISCOVERY_PORT_COUNT_MAX];
     size_t count = find_ports(net, ports);
@@ -109,11 +109,6 @@ static void try_old_addresses(struct net *net)
         if (node->address_count && !members_is_self(members, node))
             discovery_beacon(net, &node->addresses[turn % node->address_count]);
     }
-}
-
-void discovery_broadcast(struct net *net)
-{
-    broadcast(net, false);
 }
 
 // Returns true if a peer is dead or has never been heard from. Such a peer may still be running, but able to
@@ -169,7 +164,7 @@ static void send_beacons(void *context, struct timeout *timer)
         // A worker's peers are more likely busy than elsewhere, and all other workers would receive its
         // broadcast.
         if (!fleet_is_attached(net->fleet, &net->self->id) || discovery->wait_ms >= DISCOVERY_LATE_WAIT_MS)
-            broadcast(net, is_isolated);
+            discovery_broadcast(net, is_isolated);
         if (is_isolated)
             try_old_addresses(net);
         timer_start(&net->timers, timer, net->self->now_ms + discovery->wait_ms, send_beacons, net);
@@ -181,7 +176,7 @@ static void send_beacons(void *context, struct timeout *timer)
     discovery->wait_ms = backoff_next_ms(&BEACON, discovery->wait_ms);
     if ((!is_complete && !random_below(&net->self->random, live_count)) ||
         (is_first && has_peer_behind(members)))
-        broadcast(net, false);
+        discovery_broadcast(net, false);
     const bool is_urgent = !is_complete && net->self->profile == PROFILE_LAN && has_recent_loss(net);
     timer_start(&net->timers, timer,
                 net->self->now_ms + (is_urgent ? DISCOVERY_LATE_WAIT_MS : DISCOVERY_WAIT_MS_MAX),

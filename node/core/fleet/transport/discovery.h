@@ -77,7 +77,7 @@ bool discovery_on_key(struct net *net, const struct address *address, const stru
 void discovery_on_proof_end(struct net *net, const struct address *address, const struct public_key *key);
 // Sends a beacon to `address`, and lets links_identify() dial at once, whatever has failed before.
 void discovery_try(struct net *net, const struct address *address);
-void discovery_broadcast(struct net *net); // broadcasts a beacon on the local networks
-void discovery_reset(struct net *net);     // resets the beacon backoff after an address change
+void discovery_broadcast(struct net *net, bool is_isolated); // broadcasts a beacon on the local networks
+void discovery_reset(struct net *net); // resets the beacon backoff after an address change
 
 #endif

@@ -137,7 +137,7 @@ static void reply_status(struct api *api, struct answer *answer)
         .drained = api->self->drained,
         .drained_nodes = drained,
         .drained_count = list_drained(api, drained),
-        .isolated = fleet_is_isolated(api->fleet),
+        .isolated = gossip_is_isolated(api->fleet->gossip),
         .is_clone = api->fleet->clone.is_passive,
         .clock_trusted = clock_is_trusted(api->self),
         .clock_reason = api->self->clock.reason,

@@ -256,7 +256,7 @@ static void poll_original(struct core *core, uint64_t silent_ms)
     sync_repair(&core->net, &core->self.id, GOSSIP_TABLE);
     send_to_clone(core, KIND_QUESTION);
     if (silent_ms > CLONE_EXPIRY_MS)
-        discovery_broadcast(&core->net);
+        discovery_broadcast(&core->net, false);
 }
 
 static void check_other(void *context, struct timeout *timer)

@@ -105,7 +105,7 @@ static bool check_links(struct core *core)
     for (size_t i = 0; stall->request_ms && i < members->count; i++)
         peer_count += should_answer(members, members->nodes[i]);
     // If probes fail too, the network is partitioned, which the failure detector handles
-    if (!peer_count || fleet_is_isolated(&core->fleet) || fleet_is_out(&core->fleet))
+    if (!peer_count || gossip_is_isolated(core->fleet.gossip) || fleet_is_out(&core->fleet))
         stall->request_ms = 0;
     uint64_t silent_ms = stall->request_ms ? core->self.now_ms - stall->request_ms : 0;
     if (!stall->has_no_links)
