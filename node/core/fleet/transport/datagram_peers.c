@@ -12,6 +12,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/net.h"
+#include "proto/base/sorted_array.h"
 #include "proto/transport/datagram_handshake_and_cipher.h"
 
 #include <stdlib.h>
@@ -191,8 +192,7 @@ static void wait_for_session(struct peer_state *peer, const struct address *to, 
 {
     if (peer->waiting_count == PEERS_WAITING_COUNT_MAX) {
         buffer_deinit(&peer->waiting[0]);
-        memmove(&peer->waiting[0], &peer->waiting[1], sizeof peer->waiting - sizeof peer->waiting[0]);
-        peer->waiting_count--;
+        SORTED_REMOVE(peer->waiting, peer->waiting_count, 0);
     }
     struct buffer *kept = &peer->waiting[peer->waiting_count++];
     *kept = (struct buffer){0};

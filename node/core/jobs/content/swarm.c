@@ -384,9 +384,7 @@ static void pull_pieces(struct swarm *swarm)
     }
     poll_if_due(swarm, CHUNK_MAP_POLL);
     while (!picker->pull_count || pulled_bytes(contents) < PULL_BYTES_MAX) {
-        uint64_t random;
-        random_fill(&self->random, &random, sizeof random);
-        struct picker_pull *pull = picker_start_pull(picker, random, self->now_ms);
+        struct picker_pull *pull = picker_start_pull(picker, random_u64(&self->random), self->now_ms);
         if (!pull)
             break;
         struct content_request request = swarm->request;

@@ -258,10 +258,8 @@ bool inbox_sync_is_behind(struct inbox *inbox, int64_t at_ms, struct range range
 
 void inbox_sync_send(struct inbox *inbox, const struct node_id *to, struct inbox_message *message)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     message->id = inbox->id;
-    inbox_message_encode(message, &body);
-    (void)links_send(inbox->deliveries->ledger->net, to, MESSAGE_INBOX, buffer_view(&body));
+    LINKS_SEND(inbox->deliveries->ledger->net, to, MESSAGE_INBOX, inbox_message_encode, message);
 }
 
 // Lists the ranges of `own` that overlap `named`, newest first, and then those that `known` does not cover.

@@ -80,15 +80,13 @@ static void handle(struct schedule *schedule, struct job *job, const struct node
 static void send_message(struct schedule *schedule, struct job *job, const struct node_id *to,
                          struct live_run_message message)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     memcpy(message.job, job->name, strlen(job->name) + 1);
     message.incarnation = job->incarnation;
     message.uptime_ms = MIN_OF(message.uptime_ms, (uint64_t)LIMIT_PERIOD_MS_MAX);
-    live_run_message_encode(&message, &body);
     if (node_id_equal(to, &schedule->self->id))
         handle(schedule, job, to, &message);
     else if (worker_may_speak(schedule->jobs, &schedule->self->id, MESSAGE_LIVE_RUN, job->name))
-        (void)links_send(schedule->net, to, MESSAGE_LIVE_RUN, buffer_view(&body));
+        LINKS_SEND(schedule->net, to, MESSAGE_LIVE_RUN, live_run_message_encode, &message);
 }
 
 bool live_reports_receive(struct schedule *schedule, const struct node_id *from, struct bytes body)

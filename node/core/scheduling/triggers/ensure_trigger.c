@@ -79,9 +79,7 @@ static struct attempts_key open_run(struct schedule *schedule, struct job *job,
                                     struct ensured_version *version, uint64_t secrets_stamp)
 {
     struct self *self = schedule->self;
-    uint64_t number;
-    random_fill(&self->random, &number, sizeof number);
-    version->cause = ensure_cause(jobs_definition(schedule->jobs, job), &self->id, number);
+    version->cause = ensure_cause(jobs_definition(schedule->jobs, job), &self->id, random_u64(&self->random));
     version->secrets_stamp = secrets_stamp;
     version->owed_ms = 0;
     ensured_store(schedule->sources, version, LEDGER_OPEN);
