@@ -34,17 +34,11 @@ void runs_deinit(struct runs *runs)
     *runs = (struct runs){0};
 }
 
-// Compares pointers to structs that begin with a run id.
-static int compare(const void *element, const void *id)
-{
-    const void *item;
-    memcpy(&item, element, sizeof item);
-    return id_compare(item, id, RUN_ID_SIZE);
-}
+static_assert((int)RUN_ID_SIZE == (int)NODE_ID_SIZE, "run ids are sorted like node ids");
 
 static bool find(const struct runs *runs, const struct run_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(runs->items, runs->count, compare), id, ret_at);
+    return sorted_find(SORTED(runs->items, runs->count, sorted_pointers_by_node), id, ret_at);
 }
 
 struct run *runs_find(const struct runs *runs, const struct run_id *id)
@@ -55,7 +49,7 @@ struct run *runs_find(const struct runs *runs, const struct run_id *id)
 
 static bool find_end(const struct runs *runs, const struct run_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(runs->finished, runs->finished_count, compare), id, ret_at);
+    return sorted_find(SORTED(runs->finished, runs->finished_count, sorted_pointers_by_node), id, ret_at);
 }
 
 bool runs_has(const struct runs *runs, const struct run_id *id)
