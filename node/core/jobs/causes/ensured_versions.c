@@ -4,26 +4,19 @@
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <string.h>
 
-static struct ensured_version *find(const struct ensured_versions *all, const char *job)
-{
-    for (size_t i = 0; i < all->count; i++)
-        if (strcmp(all->items[i].job, job) == 0)
-            return &all->items[i];
-    return NULL;
-}
-
 struct ensured_version *ensured_get(struct trigger_sources *sources, const char *job)
 {
     struct ensured_versions *all = &sources->ensured;
-    struct ensured_version *version = find(all, job);
-    if (version)
-        return version;
-    version = APPEND(all->items, all->count, all->capacity);
+    size_t at;
+    if (sorted_find(SORTED(all->items, all->count, sorted_by_text), job, &at))
+        return &all->items[at];
+    struct ensured_version *version = SORTED_INSERT(all->items, all->count, all->capacity, at);
     *version = (struct ensured_version){.status = LEDGER_OPEN};
     snprintf(version->job, sizeof version->job, "%s", job);
     return version;
@@ -55,7 +48,8 @@ void ensured_store(struct trigger_sources *sources, struct ensured_version *vers
 void ensured_on_result(struct trigger_sources *sources, const struct job *job,
                        const struct ledger_result *result)
 {
-    struct ensured_version *version = find(&sources->ensured, job->name);
+    struct ensured_version *version =
+        sorted_lookup(SORTED(sources->ensured.items, sources->ensured.count, sorted_by_text), job->name);
     if (!version)
         return;
     if (!hash_equal(&version->cause, &result->occurrence.cause)) {

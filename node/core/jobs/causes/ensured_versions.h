@@ -24,7 +24,7 @@ struct ensured_version {
 };
 
 struct ensured_versions {
-    struct ensured_version *items; // owned
+    struct ensured_version *items; // owned; sorted by job
     size_t count, capacity;
 };
 
