@@ -29,8 +29,6 @@ struct view_class {
     struct fingerprint sum;
 };
 
-static const enum run_request_action ACTIONS[] = {RUN_REQUEST_RUN, RUN_REQUEST_CANCEL};
-
 // --- sets ---
 
 void view_set_deinit(struct view_set *set)
@@ -169,8 +167,9 @@ static const struct table_run_request *next_request(struct worker_views *views, 
     char name[NAME_JOB_SIZE];
     table_job_get_name(row, name);
     views->effort += 1 + (last ? last->body.target_count / 8 : 0);
-    for (size_t i = last && last->body.action != ACTIONS[0]; i < COUNT_OF(ACTIONS); i++)
-        while ((last = table_next_request_of(&views->self->table, name, ACTIONS[i], last)))
+    for (enum run_request_action action = last ? last->body.action : RUN_REQUEST_RUN;
+         action <= RUN_REQUEST_CANCEL; action++)
+        while ((last = table_next_request_of(&views->self->table, name, action, last)))
             if (last->body.incarnation == row->incarnation)
                 return last;
     return NULL;
