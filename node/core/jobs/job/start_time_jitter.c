@@ -50,9 +50,8 @@ int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, cons
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    bool has_trigger = key->due_ms && run_kind_of_key(key) == RUN_CALENDAR &&
-                       run_version_init(&version, jobs, job, key, 1) &&
-                       trigger_by_number(version.definition, key->trigger)->kind != DEFINITION_NONE;
+    bool has_trigger =
+        key->due_ms && run_kind_of_key(key) == RUN_CALENDAR && run_version_init(&version, jobs, job, key, 1);
     uint64_t expires_ms = has_trigger ? trigger_by_number(version.definition, key->trigger)->expires_ms : 0;
     int64_t limit_ms = start_time_limit_ms(jobs, job, key);
     return expires_ms ? MIN_OF(key->due_ms + (int64_t)expires_ms, limit_ms) : limit_ms;

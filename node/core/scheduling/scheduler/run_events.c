@@ -311,7 +311,8 @@ static void withdraw(struct schedule *schedule, struct run *run)
     // due time again, unless it takes the run to be in progress here.
     bool may_close = job && owner_state_may_start(job) && !is_disowned(job, run);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
-        schedule_close_expired(schedule, job, &run->key);
+        schedule_close(schedule, job, &run->key, LEDGER_MISSED,
+                       start_time_why_expired(schedule->jobs, job, &run->key));
     else if (may_close && is_too_late(schedule, job, run))
         schedule_close(schedule, job, &run->key, LEDGER_MISSED, REASON_CONST(MACHINE_SUSPENDED));
     else if (may_close && job->suspension) { // it waits or is skipped like the job's other attempts

@@ -326,7 +326,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
     else if (start_time_is_expired(schedule->jobs, job, key))
-        schedule_close_expired(schedule, job, key);
+        schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_expired(schedule->jobs, job, key));
     else if (is_too_late(schedule, job, pending) || is_overtaken(schedule, job, pending) ||
              (key->due_ms && job->suspension && jobs_zone_problem(schedule->jobs, job)))
         close_late(schedule, job, pending);

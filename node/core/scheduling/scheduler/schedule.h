@@ -191,8 +191,6 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
 // started_ms.
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                             const struct attempt *attempt, const struct ledger_result *fields);
-// Records that a due time will not run because its start deadline has passed (job/start_time_jitter.h).
-void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Records a pending attempt as `skipped`.
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                    const char *reason);

@@ -227,11 +227,6 @@ void schedule_close(struct schedule *schedule, struct job *job, const struct att
     schedule_close_due(schedule, job, key, coalesce_step_ms(job, key), &fields);
 }
 
-void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key)
-{
-    schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_expired(schedule->jobs, job, key));
-}
-
 uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct trigger_state *state,
                              int64_t until_ms, const struct ledger_skip *fields)
 {
