@@ -95,10 +95,9 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
         return;
     jobs_wake(takeovers->jobs, job);
     struct job_takeover *takeover = edit(job);
-    size_t at;
-    (void)sorted_find(SORTED(takeover->peers, takeover->peer_count, sorted_by_node), id, &at);
-    *SORTED_INSERT(takeover->peers, takeover->peer_count, takeover->peer_capacity, at) =
-        (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
+    struct job_takeover_peer *peer =
+        SORTED_GET_NODE(takeover->peers, takeover->peer_count, takeover->peer_capacity, id);
+    peer->asked_ms = takeovers->self->now_ms;
     mark_unsent(takeovers, job);
 }
 

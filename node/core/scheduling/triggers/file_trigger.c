@@ -38,10 +38,7 @@ void triggers_watch_files(struct schedule *schedule, struct job *job)
 // Finds the run for a batch. The job may have been edited since the run was claimed.
 static const struct attempts_row *find_run(const struct job *job, const struct hash *token)
 {
-    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++)
-        if (hash_equal(&job->attempts.items[i].key.cause, token))
-            return &job->attempts.items[i];
-    return NULL;
+    return FIND_BY(job->attempts.items, job->attempts.count, key.cause, token);
 }
 
 // Returns true if an attempt is waiting or running, or if recovery may still claim a retry.
