@@ -97,7 +97,7 @@ static void query_names(struct ledger *ledger)
     struct effect_query query = {
         .kind = EFFECT_QUERY_JOBS, .job = page->last, .limit = LIMIT_COMPARED_JOB_COUNT_MAX};
     anti_entropy_page_clear(page);
-    page->number = ++ledger->anti_entropy.number;
+    page->number++;
     page->serial = ledger->anti_entropy.serial;
     page->began_ms = ledger->self->now_ms;
     page->patience_ms = 0;

@@ -136,7 +136,6 @@ struct anti_entropy {
     struct settled_jobs settled;
     struct anti_entropy_request *requests; // owned
     size_t request_count, request_capacity;
-    uint64_t number; // number of the latest page
 };
 
 void anti_entropy_deinit(struct anti_entropy *anti_entropy);

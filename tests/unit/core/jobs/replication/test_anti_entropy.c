@@ -201,7 +201,7 @@ static void replica_gets_time_to_read_a_long_history(void **state)
     answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
     support_core_advance(core, 2 * ANTI_ENTROPY_TIMEOUT_MS);
     support_core_run_timers(core);
-    reply_compared(ledger->anti_entropy.number, NULL);
+    reply_compared(ledger->anti_entropy.page.number, NULL);
     assert_int_equal(ledger->anti_entropy.settled.count, 1);
 }
 
