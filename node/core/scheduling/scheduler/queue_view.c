@@ -129,7 +129,7 @@ static void fill_pending(const struct schedule *schedule, const struct job *job,
     row->task = task_number_of(schedule->jobs, job, &pending->key);
 }
 
-static void fill_run(const struct schedule *schedule, const struct queue_entry *entry,
+static void fill_run(const struct schedule *schedule, struct queue_entry *entry,
                      struct control_queue_entry *row)
 {
     if (entry->state != QUEUE_WAITING) {
@@ -147,10 +147,7 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
         return;
     }
     const struct job *job = entry->owner;
-    const struct jobs_pending *pending = job->pending.items;
-    while (pending->entry != entry)
-        pending++;
-    fill_pending(schedule, job, pending, row);
+    fill_pending(schedule, job, FIND_BY(job->pending.items, job->pending.count, entry, &entry), row);
 }
 
 static void fill_duration(const struct schedule *schedule, const struct queue_entry *entry,
@@ -208,7 +205,7 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .waits_for = "",
                            .behind = item->behind ? job_name_of(item->behind) : "",
                            .behind_priority = item->behind ? item->behind->params.priority : 0}};
-    fill_run(schedule, entry, &reply.is.queue_entry);
+    fill_run(schedule, item->entry, &reply.is.queue_entry);
     fill_duration(schedule, entry, &reply.is.queue_entry);
     if (entry->is_gated)
         fill_group(schedule, permits_of(entry), &reply.is.queue_entry);
