@@ -15,14 +15,6 @@ bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms)
            key->due_ms + START_TIME_LATE_MS < claimed_ms;
 }
 
-// Returns the earliest start time of a run request, or 0 if the request is so old that the table has dropped
-// it.
-static int64_t requested_ms(const struct jobs *jobs, const struct attempts_key *key)
-{
-    const struct table_run_request *request = jobs_find_request(jobs, &key->cause);
-    return request ? request->body.not_before_ms : 0;
-}
-
 // Returns the wall time at which the occurrence became due, or INT64_MAX if the occurrence is unknown.
 static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
@@ -35,7 +27,9 @@ static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, con
         int64_t at_ms = attempt->claimed_ms ? attempt->claimed_ms : attempt->ended_ms;
         first_ms = MIN_OF(first_ms, at_ms);
     }
-    return MAX_OF(first_ms, requested_ms(jobs, key));
+    // The request may be so old that the table has dropped it
+    const struct table_run_request *request = jobs_find_request(jobs, &key->cause);
+    return MAX_OF(first_ms, request ? request->body.not_before_ms : 0);
 }
 
 int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
