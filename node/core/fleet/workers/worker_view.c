@@ -6,6 +6,7 @@
 #include "crdt/event_match.h"
 #include "crdt/permission_check.h"
 #include "crdt/secret_reach.h"
+#include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/workers/upstream_outlines.h"
 #include "proto/base/sorted_array.h"
@@ -27,8 +28,6 @@ struct view_class {
     struct view_set set;
     struct fingerprint sum;
 };
-
-static const enum run_request_action ACTIONS[] = {RUN_REQUEST_RUN, RUN_REQUEST_CANCEL};
 
 // --- sets ---
 
@@ -62,9 +61,8 @@ static void sort(struct view_set *set)
 
 bool view_set_has(const struct view_set *set, uint64_t stamp, const struct hash *id)
 {
-    size_t at;
-    return sorted_find(SORTED(set->items, set->count, reconcile_item_compare),
-                       &(struct reconcile_item){stamp, *id}, &at);
+    return sorted_lookup(SORTED(set->items, set->count, reconcile_item_compare),
+                         &(struct reconcile_item){stamp, *id});
 }
 
 static struct fingerprint sum_of(const struct view_set *set, struct fingerprint sum)
@@ -133,8 +131,6 @@ static size_t first_pinned_to(const struct worker_views *views, const char *name
 {
     size_t at;
     (void)sorted_find(SORTED(views->jobs, views->job_count, sorted_by_text), name, &at);
-    while (at && strcmp(views->jobs[at - 1].pin, name) == 0)
-        at--;
     return at;
 }
 
@@ -150,15 +146,13 @@ void views_on_job(struct worker_views *views, struct table_job *row)
     row->allows_workers = definition && definition_allows_workers(definition);
     if (!definition || !row->allows_workers)
         return;
-    size_t at;
-    (void)sorted_find(SORTED(views->jobs, views->job_count, sorted_by_text), definition->node, &at);
+    const size_t at = first_pinned_to(views, definition->node);
     struct view_job *job = SORTED_INSERT(views->jobs, views->job_count, views->job_capacity, at);
     *job = (struct view_job){.row = row,
                              .selector = definition->node[0] ? NULL : copy_selector(definition),
                              .has_secrets = definition->secret_count > 0};
     memcpy(job->pin, definition->node, sizeof job->pin);
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        job->has_member_trigger |= definition->triggers[i].kind == DEFINITION_MEMBER;
+    job->has_member_trigger = due_count_kind(definition, DEFINITION_MEMBER) > 0;
 }
 
 uint64_t views_generation(const struct self *self)
@@ -173,8 +167,9 @@ static const struct table_run_request *next_request(struct worker_views *views, 
     char name[NAME_JOB_SIZE];
     table_job_get_name(row, name);
     views->effort += 1 + (last ? last->body.target_count / 8 : 0);
-    for (size_t i = last && last->body.action != ACTIONS[0]; i < COUNT_OF(ACTIONS); i++)
-        while ((last = table_next_request_of(&views->self->table, name, ACTIONS[i], last)))
+    for (enum run_request_action action = last ? last->body.action : RUN_REQUEST_RUN;
+         action <= RUN_REQUEST_CANCEL; action++)
+        while ((last = table_next_request_of(&views->self->table, name, action, last)))
             if (last->body.incarnation == row->incarnation)
                 return last;
     return NULL;
@@ -311,14 +306,12 @@ static void add_common(struct worker_views *views, struct view_set *set, struct 
 {
     const struct self *self = views->self;
     const struct definition *definition = table_definition(&self->table, row);
-    size_t event_count = 0;
+    const size_t event_count = due_count_kind(definition, DEFINITION_EVENT) ? self->events.count : 0;
     add_row(set, row);
     add_upstreams(views, set, definition);
     for (const struct table_run_request *request = NULL; (request = next_request(views, row, request));)
         if (!request->body.target_count)
             add(set, request->record->stamp, &request->record->id);
-    for (size_t i = 0; i < definition->trigger_count; i++)
-        event_count = definition->triggers[i].kind == DEFINITION_EVENT ? self->events.count : event_count;
     for (size_t i = 0; i < event_count; i++)
         if (listens_to(self, definition, self->events.items[i]))
             add(set, self->events.items[i]->stamp, &self->events.items[i]->id);

@@ -21,7 +21,6 @@
 #include "proto/record/member_records.h"
 #include "proto/record/transient_job.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -331,12 +330,16 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job)
     return zone_problem ? zone_problem : jobs_warning(job);
 }
 
+struct job_takeover_peer *jobs_find_queried(const struct job *job, const struct node_id *id)
+{
+    return sorted_lookup(SORTED(jobs_takeover(job)->peers, jobs_takeover(job)->peer_count, sorted_by_node),
+                         id);
+}
+
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
 {
-    const struct job_takeover *takeover = jobs_takeover(job);
-    size_t at;
-    return sorted_find(SORTED(takeover->peers, takeover->peer_count, sorted_by_node), id, &at) &&
-           !takeover->peers[at].answered;
+    const struct job_takeover_peer *peer = jobs_find_queried(job, id);
+    return peer && !peer->answered;
 }
 
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
@@ -503,10 +506,7 @@ uint32_t jobs_zone_tag(const struct definition *definition)
 
 struct table_job *jobs_row(const struct jobs *jobs, const char *name)
 {
-    char namespace_name[NAME_SIZE], short_name[NAME_SIZE];
-    return name_split_job(name, namespace_name, short_name)
-               ? table_find_job(&jobs->self->table, namespace_name, short_name)
-               : NULL;
+    return table_find_named(&jobs->self->table, name);
 }
 
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key)
@@ -518,23 +518,6 @@ struct occurrence_id jobs_occurrence_id(const struct job *job, const struct atte
 {
     const struct ledger_occurrence occurrence = jobs_occurrence(job, key);
     return occurrence_id_of(&occurrence);
-}
-
-struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
-                                 int64_t decided_ms)
-{
-    struct ledger_cursor cursor = {.incarnation = job->incarnation,
-                                   .schedule_version = jobs_key(jobs, job, trigger).schedule_version,
-                                   .trigger = trigger,
-                                   .target = jobs_target(jobs, job),
-                                   .decided_ms = decided_ms,
-                                   .epoch = job->ownership.epoch};
-    if (trigger < job->trigger_count && job->triggers[trigger].cursor.claimed_ms <= decided_ms) {
-        cursor.claimed_ms = job->triggers[trigger].cursor.claimed_ms;
-        cursor.local_ms = job->triggers[trigger].cursor.local_ms;
-    }
-    snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
-    return cursor;
 }
 
 void jobs_wake(struct jobs *jobs, struct job *job)

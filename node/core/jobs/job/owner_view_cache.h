@@ -14,8 +14,8 @@ struct jobs;
 
 // A node that takes part in the ranking: it has been heard from, is not dead, and has a valid key
 struct owner_view_node {
+    struct rendezvous_node rank; // must be the first member, for sorted_by_node()
     const struct directory_node *entry;
-    struct rendezvous_node rank;
     const struct member_zones *zones; // the time zones that the node lacks
     const struct features *features;
     uint32_t clock_error_ms;
@@ -42,10 +42,9 @@ struct owner_view {
 };
 
 // Returns a hash of all node state that affects ownership. Membership changes often, but jobs need re-ranking
-// only when this hash changes.
-struct hash owner_view_hash(const struct jobs *jobs);
-// Like owner_view_hash(), for the jobs that cannot run on workers. Nothing that a worker does changes it.
-struct hash owner_view_peers_hash(const struct jobs *jobs);
+// only when this hash changes. Without `has_workers`, the hash is for the jobs that cannot run on
+// workers, and nothing that a worker does changes it.
+struct hash owner_view_hash(const struct jobs *jobs, bool has_workers);
 // Returns the cached list of the nodes that take part in owner ranking, rebuilding it if it is out of date.
 // The next call may invalidate the result.
 const struct owner_view *owner_view_get(struct jobs *jobs);

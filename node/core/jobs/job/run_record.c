@@ -10,7 +10,6 @@
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -67,10 +66,8 @@ static struct inquiry *open_draft(struct self *self, const struct ledger_occurre
 static void add_present(struct inquiry *inquiry, const struct node_id *node)
 {
     struct run_record_draft *draft = inquiry->detail;
-    size_t at;
-    if (draft->present_count < LIMIT_MEMBER_COUNT_MAX &&
-        !sorted_find(SORTED(draft->present, draft->present_count, sorted_by_node), node, &at))
-        *SORTED_INSERT(draft->present, draft->present_count, draft->present_capacity, at) = *node;
+    if (draft->present_count < LIMIT_MEMBER_COUNT_MAX)
+        SORTED_GET_NODE(draft->present, draft->present_count, draft->present_capacity, node);
     inquiry->list = draft->present;
 }
 
@@ -203,12 +200,10 @@ void summaries_report(struct self *self, struct job *job, enum reason_code why)
 {
     const struct reason reason = reason_make(why);
     CLEANUP(buffer_deinit) struct buffer value = {0};
-    char key[sizeof SUMMARIES_META_PREFIX + NAME_JOB_SIZE];
-    snprintf(key, sizeof key, SUMMARIES_META_PREFIX "%s", job->name);
     buffer_add_u64(&value, (uint64_t)self->wall_ms);
     buffer_add(&value, reason.packed, strlen(reason.packed) + 1);
     outcomes_add_unsummarized(job, why, self->wall_ms);
-    outbox_write_meta(&self->outbox, key, buffer_view(&value));
+    outbox_write_job_meta(&self->outbox, SUMMARIES_META_PREFIX, job->name, buffer_view(&value));
 }
 
 void summaries_load(struct jobs *jobs, const char *key, struct bytes value)

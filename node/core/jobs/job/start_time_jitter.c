@@ -15,14 +15,6 @@ bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms)
            key->due_ms + START_TIME_LATE_MS < claimed_ms;
 }
 
-// Returns the earliest start time of a run request, or 0 if the request is so old that the table has dropped
-// it.
-static int64_t requested_ms(const struct jobs *jobs, const struct attempts_key *key)
-{
-    const struct table_run_request *request = jobs_find_request(jobs, &key->cause);
-    return request ? request->body.not_before_ms : 0;
-}
-
 // Returns the wall time at which the occurrence became due, or INT64_MAX if the occurrence is unknown.
 static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
@@ -35,7 +27,9 @@ static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, con
         int64_t at_ms = attempt->claimed_ms ? attempt->claimed_ms : attempt->ended_ms;
         first_ms = MIN_OF(first_ms, at_ms);
     }
-    return MAX_OF(first_ms, requested_ms(jobs, key));
+    // The request may be so old that the table has dropped it
+    const struct table_run_request *request = jobs_find_request(jobs, &key->cause);
+    return MAX_OF(first_ms, request ? request->body.not_before_ms : 0);
 }
 
 int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
@@ -50,9 +44,8 @@ int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, cons
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    bool has_trigger = key->due_ms && run_kind_of_key(key) == RUN_CALENDAR &&
-                       run_version_init(&version, jobs, job, key, 1) &&
-                       trigger_by_number(version.definition, key->trigger)->kind != DEFINITION_NONE;
+    bool has_trigger =
+        key->due_ms && run_kind_of_key(key) == RUN_CALENDAR && run_version_init(&version, jobs, job, key, 1);
     uint64_t expires_ms = has_trigger ? trigger_by_number(version.definition, key->trigger)->expires_ms : 0;
     int64_t limit_ms = start_time_limit_ms(jobs, job, key);
     return expires_ms ? MIN_OF(key->due_ms + (int64_t)expires_ms, limit_ms) : limit_ms;

@@ -141,9 +141,8 @@ struct takeover_answer {
     struct node_id to;
     struct takeover_item *items; // owned
     size_t item_count;
-    struct takeover_query *queries; // owned; query ids start at first_query
+    struct takeover_query *queries; // owned
     size_t query_count, query_capacity;
-    uint64_t first_query;
     size_t unfinished; // number of queries still running
     // The first job's records are read in pages if they are too many to hold at once. `records` has those
     // from `page_start` on, and before `page_end` if another page follows.
@@ -239,8 +238,6 @@ void takeover_ask(struct takeovers *takeovers, struct job *job, const struct nod
 // Resends unanswered requests, retries after a refusal and rechecks ownership. Call at most once per second.
 // Returns the monotonic time of the next call, which may have passed, or UINT64_MAX for none.
 uint64_t takeover_maintain(struct takeovers *takeovers, struct job *job);
-// Returns true if node `id` is queried in this node's current takeover of the job.
-bool takeover_is_queried(const struct job *job, const struct node_id *id);
 // Handles MESSAGE_TAKEOVER_REPLY. Returns false if it is malformed.
 bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
 

@@ -129,7 +129,7 @@ static void fill_pending(const struct schedule *schedule, const struct job *job,
     row->task = task_number_of(schedule->jobs, job, &pending->key);
 }
 
-static void fill_run(const struct schedule *schedule, const struct queue_entry *entry,
+static void fill_run(const struct schedule *schedule, struct queue_entry *entry,
                      struct control_queue_entry *row)
 {
     if (entry->state != QUEUE_WAITING) {
@@ -147,10 +147,7 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
         return;
     }
     const struct job *job = entry->owner;
-    const struct jobs_pending *pending = job->pending.items;
-    while (pending->entry != entry)
-        pending++;
-    fill_pending(schedule, job, pending, row);
+    fill_pending(schedule, job, FIND_BY(job->pending.items, job->pending.count, entry, &entry), row);
 }
 
 static void fill_duration(const struct schedule *schedule, const struct queue_entry *entry,
@@ -208,7 +205,7 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .waits_for = "",
                            .behind = item->behind ? job_name_of(item->behind) : "",
                            .behind_priority = item->behind ? item->behind->params.priority : 0}};
-    fill_run(schedule, entry, &reply.is.queue_entry);
+    fill_run(schedule, item->entry, &reply.is.queue_entry);
     fill_duration(schedule, entry, &reply.is.queue_entry);
     if (entry->is_gated)
         fill_group(schedule, permits_of(entry), &reply.is.queue_entry);
@@ -296,14 +293,6 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
     return count;
 }
 
-static bool is_in_forecast(const struct forecast *forecast, const struct queue_entry *entry)
-{
-    for (size_t i = 0; i < forecast->count; i++)
-        if (forecast->items[i].entry == entry)
-            return true;
-    return false;
-}
-
 uint32_t queue_view_limit(uint32_t requested)
 {
     return requested ? MIN_OF(requested, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
@@ -325,7 +314,8 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
     // Add the job's pending attempts that the forecast did not list: those too far back in the queue, and
     // those that wait for a permit of their concurrency group.
     for (size_t i = 0; left && job && i < job->pending.count; i++) {
-        if (!job->pending.items[i].entry || is_in_forecast(&forecast, job->pending.items[i].entry))
+        if (!job->pending.items[i].entry ||
+            FIND_BY(forecast.items, forecast.count, entry, &job->pending.items[i].entry))
             continue;
         emit_entry(schedule, view, &(struct forecast_item){.entry = job->pending.items[i].entry});
         left--;
