@@ -1,4 +1,4 @@
-// run_tally.h - groups a history into runs, and says whether and how each has ended.
+// run_tally.h - groups a history into runs, and says which tasks each has and how long they are awaited.
 #ifndef NODE_CORE_REQUESTS_RUNS_RUN_TALLY_H
 #define NODE_CORE_REQUESTS_RUNS_RUN_TALLY_H
 

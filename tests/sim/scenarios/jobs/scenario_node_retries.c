@@ -529,7 +529,9 @@ static void edit_of_the_first_job_adds_no_nodes_to_a_past_run(void **state)
         else
             define_dump_without(sim, "n1", NULL);
         restart_all_at(sim, "2026-09-21 23:51:00");
-        assert_finished(sim, 1, 1, 1);
+        assert_int_equal(scenario_starts(sim, "pack"), 1);
+        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/seal"},
+                         refuse_unfinished, NULL);
         scenario_end(sim);
     }
 }
