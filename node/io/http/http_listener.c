@@ -141,6 +141,8 @@ static struct http_client *find_largest_share(const struct http *http)
 
 static bool is_slow(const struct http_client *client)
 {
+    if (client->is_postponed)
+        return uv_now(client->tcp.loop) >= client->slow_ms;
     return client->state == HTTP_READING && client->has_head && !client->is_paused &&
            uv_now(client->tcp.loop) >= client->slow_ms && !has_unread_input(client);
 }

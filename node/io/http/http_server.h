@@ -16,7 +16,8 @@
 //   the oldest one of each share are read on. The time limit pauses meanwhile, and any body may take 1 s for
 //   each 8 kB.
 // - For each connection that waits at a shared port, a slow upload of the share with the most connections
-//   gives way. An upload is slow if it is 2 s behind 64 kB/s, not counting pauses.
+//   gives way. An upload is slow if it is 2 s behind 64 kB/s, not counting pauses, or has been postponed for
+//   as long.
 //
 // llhttp does the parsing. Sources: RFC 9110 and 9112.
 #ifndef NODE_IO_HTTP_HTTP_SERVER_H
