@@ -24,6 +24,20 @@ static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
     return true;
 }
 
+bool run_ref_may_be_run(const char *typed)
+{
+    return is_run_id(typed, (char[2 * RUN_ID_SIZE + 1]){0});
+}
+
+// Whoever may add a job could name it after a run. A word like `feed` would match some run by chance.
+static bool is_namesake_of_run(struct client *client, const char *prefix)
+{
+    struct control_reply reply;
+    return strpbrk(prefix, "0123456789") &&
+           client_find(client, &(struct control_request){.kind = CONTROL_RUNS, .run = prefix, .limit = 1},
+                       CONTROL_REPLY_RUN, &reply);
+}
+
 int run_ref_resolve(struct client *client, const char *typed, struct run_ref *ret_ref)
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
@@ -40,6 +54,9 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
     }
     int status = client_execute(
         client, &(struct control_request){.kind = CONTROL_JOB, .job = ret_ref->job, .owner_only = true});
+    if (status == COMMAND_DONE && is_namesake_of_run(client, ret_ref->run))
+        return print_usage("%s is both a job and a run; write %s, or another number of the run's digits",
+                           typed, ret_ref->job);
     if (status == COMMAND_DONE)
         ret_ref->run[0] = '\0';
     else if (status == COMMAND_NOT_FOUND)

@@ -23,5 +23,6 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
 // Looks a whole run id up in the nodes' queues, since a run in a backlog has no history yet. If it is there,
 // sets ref->job and returns true.
 bool run_ref_find_waiting(struct client *client, struct run_ref *ref, struct run_id *ret_run);
+bool run_ref_may_be_run(const char *typed); // true if it is spelt like a run id
 
 #endif

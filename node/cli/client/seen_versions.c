@@ -191,6 +191,11 @@ static int kind_of(const struct table_record_fields *fields)
     }
 }
 
+uint64_t seen_key_of_successor(const struct hash *entry)
+{
+    return seen_key(SEEN_SUCCESSOR, "", print_hex(entry, HASH_SIZE).text);
+}
+
 void seen_add_record(struct seen_versions *seen, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -204,8 +209,10 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
         const struct node_id id = node_id_of(&node.node_key);
         seen_add_node(seen, &id, &envelope.signer, node.serial, node.is_expelled);
     } else if (envelope.kind == ENVELOPE_AUTHORITY &&
-               !authority_entry_decode(envelope.body, &arena, &entry) && entry.change == AUTHORITY_REVOKE &&
-               !entry.revoke.more) {
+               !authority_entry_decode(envelope.body, &arena, &entry)) {
+        seen_raise(seen, seen_key_of_successor(&entry.previous), 1);
+        if (entry.change != AUTHORITY_REVOKE || entry.revoke.more)
+            return;
         const struct node_id id = node_id_of(&entry.revoke.key);
         seen_raise(seen, seen_key_of_id(SEEN_REVOCATION, &id), 1);
     } else if (!table_record_read(&envelope, &arena, &fields) && kind_of(&fields)) {

@@ -21,6 +21,9 @@ enum seen_kind { // the numbers are part of the file's format
     // last became the holder.
     SEEN_HOLDER = 7,
     SEEN_EXPULSION = 8, // by node and signer; the mark is 1
+    SEEN_SUCCESSOR =
+        9,           // by the id of an authority entry after which the user has signed another; the mark is 1
+    SEEN_FETCH = 10, // by job and the real path of a folder that `fetch` has created for it; the mark is 1
 };
 
 struct seen_versions;
@@ -33,6 +36,7 @@ void seen_close(struct seen_versions *seen);
 // These return the key of a mark.
 uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
 uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id);
+uint64_t seen_key_of_successor(const struct hash *entry);
 uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer);
 
 // Returns the mark as it was at seen_open(), or 0 if there is none.

@@ -29,7 +29,8 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait")
         run = self.a.ask("runs", "j")["items"][0]["run"]
         self.assertIn("name a new folder", self.sh(f"katydid fetch {run} .", 1))
-        self.sh(f"test ! -e d; katydid fetch {run} new; katydid fetch {run} . --expect d; cmp d/kept new/d/kept")
+        self.sh(f"test ! -e d; katydid fetch {run} new; katydid fetch {run} new; katydid fetch {run} . --expect d; cmp d/kept new/d/kept")
+        self.assertIn("both a job and a run", self.sh(f"katydid add {run[:16]} $U -- true; katydid logs {run[:16]}", fleet.USAGE))
 
     def test_fetch_knows_the_jobs_name_and_says_when_it_is_removed(self):
         self.sh("mkdir src/main; touch src/main/j.txt; katydid add j $U --directory $PWD --collect 'src/$KATYDID_JOB.txt' -- true; "

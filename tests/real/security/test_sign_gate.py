@@ -227,6 +227,21 @@ class Gate(fleet_case.FleetCase):
         self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
         self.node.run("revert", "job", *self.refused("first", "revert", "job"))
 
+    def test_hidden_grant_is_not_undone(self):
+        self.node.operator("guest")
+        self.hide("key grant guest --namespace lab")
+        self.assertIn("lacks the last change", self.node.run("key", "grant", "guest", "--expires", "30d", status=fleet.FAILED).stderr)
+        self.node.run("key", "revoke", "guest")
+
+    def test_outdated_patterns_write_into_no_folder_of_the_user(self):
+        folder = pathlib.Path(self.fleet.path("folder"))
+        folder.mkdir()
+        self.node.add("files", "--collect", folder / "out", "--", "touch", folder / "out")
+        self.node.run("run", "files", "--wait")
+        self.hide("rm files")
+        self.assertIn("name a new folder", self.node.run("fetch", "files", folder, status=fleet.FAILED).stderr)
+        self.assertIn("earlier `rm`", self.node.run("rm", "files").stderr)
+
     def test_agent_cannot_raise_the_incarnation(self):
         requests = []
 

@@ -7,7 +7,9 @@
 #include "crdt/permission_check.h"
 #include "crdt/root_keys.h"
 #include "crdt/scope_match.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/sign_gate.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/audit/change_list.h"
 #include "node/cli/jobfile/zone_file.h"
@@ -206,6 +208,17 @@ int key_root_open(const struct command_line *line, const struct trust *trust, st
         return print_failure(
             "no root key in %s: run this command on the machine that has the key, or pass --root FILE",
             trust->keys);
+    // The new entry would fork the log, and could displace the user's own. A revocation must get through all
+    // the same.
+    const struct authority_log_head head = authority_log_get_head(&trust->log);
+    const char *action = command_line_argument(line, 0);
+    if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
+        print_notice("warning: the agent lacks the last change that you signed with the root key");
+        if (!(action && strcmp(action, "revoke") == 0) && !command_line_has(line, "force") &&
+            !gate_ask("sign without it?"))
+            return print_failure("nothing was signed; use a node that has that change, or confirm at a "
+                                 "terminal if it is lost");
+    }
     return key_root_load(path, trust, ret_root);
 }
 

@@ -92,7 +92,7 @@ static int find_entry(const struct authority_log *log, const char *option, const
                       const struct authority_log_entry **ret)
 {
     size_t count = 0;
-    for (size_t i = 0; strlen(text) >= ENTRY_ID_SIZE && i < log->entry_count; i++) {
+    for (size_t i = 0; strlen(text) >= (size_t)2 * ENTRY_ID_SIZE && i < log->entry_count; i++) {
         if (!text_starts_with(print_hex(&log->entries[i]->id, HASH_SIZE).text, text))
             continue;
         *ret = log->entries[i];

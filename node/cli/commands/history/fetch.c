@@ -5,6 +5,8 @@
 
 #include "node/cli/client/batch_view.h"
 #include "node/cli/client/run_ref.h"
+#include "node/cli/client/seen_versions.h"
+#include "node/cli/client/sign_gate.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/destination.h"
@@ -25,6 +27,7 @@ struct fetching {
     struct copy_key key;
     struct destination destination;
     bool is_users_folder;                                        // the destination was typed, and exists
+    bool is_run_id;                                              // so only the agent says which job is meant
     size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
 };
 
@@ -50,6 +53,25 @@ static const char *insert_job(const char *pattern, const char *job, struct arena
     return arena_text(arena, buffer_view(&text));
 }
 
+static uint64_t key_of_folder(const struct fetching *fetching)
+{
+    AUTO_FREE char *path = realpath(fetching->destination.path, NULL);
+    return seen_key(SEEN_FETCH, fetching->session->view.job, path ? path : "");
+}
+
+// Patterns that the user may not have meant write only into a folder that `fetch` has created for their job.
+static int check_folder(const struct fetching *fetching)
+{
+    const struct session *session = fetching->session;
+    struct gate_origin origin = gate_origin_of_job(&session->trust, &session->view.signed_);
+    origin.is_unproven = fetching->is_run_id;
+    if (!fetching->is_users_folder || seen_get(session->trust.seen, key_of_folder(fetching)) ||
+        !gate_warn(&origin))
+        return COMMAND_DONE;
+    return print_failure("%s exists; name a new folder, or the files with --expect GLOB",
+                         fetching->destination.path);
+}
+
 // Expects what the user has typed, or else what the job's signed definition collects.
 static int expect_files(struct fetching *fetching, const char *job)
 {
@@ -66,6 +88,8 @@ static int expect_files(struct fetching *fetching, const char *job)
         return print_status(COMMAND_NOT_FOUND,
                             "job %s was removed; name the files that it collected with --expect GLOB",
                             name_short_job(job));
+    if (!typed_count)
+        RETURN_IF_ERROR(check_folder(fetching));
     for (size_t i = 0; !typed_count && i < files->collect_count; i++)
         expected_add(expected, insert_job(files->collect[i], job, fetching->arena), fetching->arena);
     fetching->destination.key = definition_seals_files(definition) ? &fetching->key : NULL;
@@ -131,10 +155,7 @@ static int fetch_run(struct fetching *fetching, const char *typed)
     if (!run)
         return print_status(COMMAND_NOT_FOUND, "no recent run of %s has ended; `katydid runs %s` lists them",
                             typed, typed);
-    if (!ref.job[0] && fetching->is_users_folder && !command_line_has(fetching->line, "expect"))
-        return print_failure("%s exists, and only the agent says that this run is of %s; name a new folder, "
-                             "or the files with --expect GLOB",
-                             fetching->destination.path, name_short_job(run->job));
+    fetching->is_run_id = run_ref_may_be_run(typed);
     if (run->task_count)
         RETURN_IF_ERROR(nodes_load(fetching->session));
     RETURN_IF_ERROR(expect_files(fetching, ref.job[0] ? ref.job : run->job));
@@ -195,6 +216,8 @@ int commands_fetch(const struct command_line *line)
     if (!fetching.fetched_count && !fetching.failed_count)
         return print_status(COMMAND_NOT_FOUND, "%s has collected no files%s", typed,
                             fetching.open_count ? " yet" : "; only those that match --collect are kept");
+    if (!fetching.is_users_folder)
+        seen_raise(session.trust.seen, key_of_folder(&fetching), 1);
     RESULT_SHOW(
         json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "folder", document_text(path), "file_count",
                   document_number(fetching.destination.file_count), "fetched",

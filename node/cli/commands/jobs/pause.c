@@ -7,6 +7,7 @@
 #include "node/cli/client/active_runs.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/job_selection.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
@@ -255,6 +256,12 @@ static int remove_job(struct change *change, const struct job_view *view)
     struct session *session = &change->session;
     const struct definition *definition = &view->signed_.definition;
     RETURN_IF_ERROR(sign_check_incarnation(name_short_job(view->job), definition->incarnation));
+    if (definition->stamp &&
+        definition->stamp < seen_get(session->trust.seen,
+                                     seen_key(SEEN_DELETION, definition->namespace_name, definition->name)))
+        print_notice("warning: the agent lacks your earlier `rm` of %s; if you added the job again after "
+                     "that, it can come back",
+                     name_short_job(view->job));
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&session->signer)};
