@@ -321,8 +321,10 @@ bool trust_proves_incarnation(const struct trust *trust, const char *job, struct
     struct table_record_fields fields;
     struct verified record;
     char name[NAME_JOB_SIZE];
+    if (incarnation <= 1) // the first outranks nothing
+        return true;
     if (!exists && !envelope.size)
-        return !incarnation || !trust->log.min_version;
+        return !trust->log.min_version;
     if (verify(trust, job, envelope, exists ? ENVELOPE_DEFINITION : ENVELOPE_DELETE, &record) !=
             COMMAND_DONE ||
         table_record_read(&record.envelope, &arena, &fields))
