@@ -7,7 +7,6 @@
 
 #include "node/io/store/block_checksum.h"
 #include "node/io/store/checksum_vfs.h"
-#include "node/io/store/decoded_record.h"
 #include "node/io/store/page_pool.h"
 #include "node/io/store/schema.h"
 
@@ -146,17 +145,8 @@ static bool may_checkpoint(struct database *database)
     return !wal || checksum_vfs_verify_wal(wal, database->log_pages);
 }
 
-static void release_decoded(struct database *database)
-{
-    for (size_t i = 0; i < COUNT_OF(database->decoded); i++) {
-        decoded_record_release(database->decoded[i]);
-        database->decoded[i] = NULL;
-    }
-}
-
 void database_deinit(struct database *database)
 {
-    release_decoded(database);
     if (!may_checkpoint(database))
         database_keep_wal(database);
     for (size_t i = 0; i < database->prepared_count; i++)
@@ -179,7 +169,6 @@ void database_trim(struct database *database)
     }
     sqlite3_db_release_memory(database->connection);
     page_pool_trim();
-    release_decoded(database);
 }
 
 static struct database_statement *get_entry(struct database *database, const char *sql)

@@ -29,14 +29,12 @@ struct database {
     int prepare_error; // error of the last failed prepare
     struct digests digests;
     struct quota quota;
-    struct decoded_record *decoded[8]; // counted references or NULL; the last that queries have read
-    size_t decoded_count;              // ever, which picks the next to replace
-    struct pack_files *packs;          // borrowed; may be NULL (chunk_table.h)
-    struct database_files {            // see content_table.h
-        uint64_t budget_bytes;         // 0 for no limit
-        uint64_t spared_bytes;         // of the disk, which files never take
-        bool has_garbage;              // chunk_table_reclaim() has work
-        bool has_deferred;             // a reservation waits for that
+    struct pack_files *packs;  // borrowed; may be NULL (chunk_table.h)
+    struct database_files {    // see content_table.h
+        uint64_t budget_bytes; // 0 for no limit
+        uint64_t spared_bytes; // of the disk, which files never take
+        bool has_garbage;      // chunk_table_reclaim() has work
+        bool has_deferred;     // a reservation waits for that
     } files;
     uint64_t audit_bytes;      // one part of a key's share (audit_table.h); 0 for no limit
     bool is_audit_report_due;  // the result of audit_table_report() may have changed

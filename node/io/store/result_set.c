@@ -41,24 +41,6 @@ int result_set_digest(struct result_set *set, uint64_t *digest)
     return outcome;
 }
 
-// Like decoded_record_new(). One record can serve hundreds of jobs, which are queried one by one.
-static struct decoded_record *decode(struct database *database, struct buffer *envelope,
-                                     const struct hash *id)
-{
-    enum { CACHED_ITEM_COUNT_MIN = 16 };
-    for (size_t i = 0; i < COUNT_OF(database->decoded); i++)
-        if (database->decoded[i] && hash_equal(&database->decoded[i]->id, id))
-            return decoded_record_hold(database->decoded[i]);
-    struct decoded_record *record = decoded_record_new(envelope, id);
-    if (record && record->items.count >= CACHED_ITEM_COUNT_MIN) {
-        struct decoded_record **slot =
-            &database->decoded[database->decoded_count++ % COUNT_OF(database->decoded)];
-        decoded_record_release(*slot);
-        *slot = decoded_record_hold(record);
-    }
-    return record;
-}
-
 // Loads and decodes a ledger record. Leaves `*ret_packet` NULL if the record has been deleted.
 static int fetch(struct result_set *set, int64_t ledger, struct decoded_record **ret_packet)
 {
@@ -74,7 +56,7 @@ static int fetch(struct result_set *set, int64_t ledger, struct decoded_record *
     if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
-    *ret_packet = ok ? decode(set->database, &envelope, &id) : NULL;
+    *ret_packet = ok ? decoded_record_new(&envelope, &id) : NULL;
     return *ret_packet ? 0 : STORE_CORRUPT;
 }
 
