@@ -1,7 +1,9 @@
 # test_waiting.py - commands that wait also end if nodes, or their own agent, report no changes.
 import pathlib
 import subprocess
+import threading
 
+import control
 import fleet
 import fleet_case
 import released
@@ -28,6 +30,23 @@ class Waiting(fleet_case.FleetCase):
             self.assertIn("second: ok", node.run("run", "first", "--wait", "--chain").stdout)
             self.assertIn("first: ok", node.run("emit", "go", "--wait").stdout)
             node.run("submit", *fleet.USER, "--wait", "--shell", "sleep 0.1; false", status=1)
+
+    def test_status_reports_problems_without_counts_that_take_long(self):
+        node, ended = self.fleet.node("one"), threading.Event()
+        node.init()
+        node.start()
+        node.add("tape", "--", "false")
+        node.run("run", "tape", "--wait", status=fleet.FAILED)
+
+        def delay(request):
+            if request[1] == control.COUNTS and ended.wait(8):
+                return iter(())  # the command is gone
+            return None
+
+        with control.proxy(node, delay):
+            shown = node.run("status", status=fleet.FAILED).stdout
+            ended.set()
+        self.assertRegex(shown, r"(?s)! job tape.*last 24h +not counted within 3 s")
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@
 
 enum {
     NEXT_COUNT = CONTROL_OVERVIEW_NEXT_COUNT,
+    DAY_TIMEOUT_MS = 3000, // for counting the runs of the last 24 hours
 };
 
 // ---- this node ----
@@ -252,7 +253,16 @@ static void print_problem(struct overview *overview, const struct control_proble
 static void print_day(struct overview *overview)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    const struct run_counts day = run_counts_fetch(&overview->client, clock_wall_ms() - DAY_MS, NULL, NULL);
+    uint64_t end_ms = clock_now_ms() + DAY_TIMEOUT_MS;
+    CLEANUP(client_close) struct client client = {0};
+    struct run_counts day = {0};
+    if (client_open_until(&overview->client, &end_ms, &client))
+        day = run_counts_fetch(&client, clock_wall_ms() - DAY_MS, NULL, NULL);
+    if (!day.is_complete && clock_now_ms() >= end_ms) {
+        wrap_field("  last 24h   ", "not counted within %d s; `katydid runs` lists them",
+                   DAY_TIMEOUT_MS / 1000);
+        return;
+    }
     for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
         if (day.by_status[status])
             buffer_add_format(&text, "%s%llu %s", text.size ? ", " : "",
