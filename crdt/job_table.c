@@ -205,7 +205,7 @@ static void remove_from_job(struct table *table, struct table_job *job, struct t
 // Returns the wall time from which a superseded record may be dropped, or INT64_MAX for any other.
 static int64_t old_ms(const struct table_record *record)
 {
-    if (!record->job || record->is_live ||
+    if (!record->job || record->is_live || (record->is_fallback && record->is_hidden) ||
         (record->kind == TABLE_RECORD_OUTLINE && record == table_job_outline(record->job)))
         return INT64_MAX;
     bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
@@ -263,6 +263,7 @@ static void update_job(struct table *table, struct table_job *job)
         review_requests(table, job);
     for (struct table_record *record = job->records; record; record = record->next)
         table_shares_update(&table->shares, record);
+    table_job_mark_fallbacks(job);
     for (struct table_record *surplus; (surplus = table_job_find_surplus(job)); table_record_free(surplus))
         remove_from_job(table, job, surplus);
     plan_pruning(table, job);
@@ -645,6 +646,9 @@ static void drop_where(struct table *table, struct table_job *job,
 static void prune_job(struct table *table, struct table_job *job)
 {
     const struct table_job_key key = table_job_get_key(job);
+    table_job_mark_fallbacks(job); // update_pause() does not
+    for (struct table_record *record = job->records; record; record = record->next)
+        record->is_hidden |= record->is_fallback && is_old(table, record);
     // Drop superseded records before expired ones. Otherwise a resume could be dropped before the pause that
     // it ended, and that pause would take effect again.
     drop_where(table, job, is_old);

@@ -410,15 +410,49 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
     return is_changed;
 }
 
-struct table_record *table_job_find_surplus(const struct table_job *job)
+void table_job_mark_fallbacks(struct table_job *job)
+{
+    AUTO_FREE struct highest {
+        struct node_id signer;
+        uint64_t stamp;
+        size_t unmarked_count; // of its pages; any other record counts as one page
+    } *keys = NULL;
+    size_t count = 0, capacity = 0;
+    uint64_t incarnation = 0; // of the last record marked; definitions precede their pauses
+    for (struct table_record *record = job->records; record; record = record->next) {
+        record->is_fallback = false;
+        record->is_hidden &= !record->is_live;
+        if (!table_record_counts(record) || record->kind == TABLE_RECORD_OUTLINE)
+            continue;
+        if (table_record_is_pause_or_resume(record)) {
+            record->is_fallback = record->incarnation == incarnation && incarnation < job->incarnation;
+            continue;
+        }
+        const struct node_id signer = table_record_signer(record);
+        struct highest *highest = FIND_BY(keys, count, signer, &signer);
+        if (!highest) {
+            highest = APPEND(keys, count, capacity);
+            *highest = (struct highest){signer, record->stamp, (size_t)1 << record->page.bits};
+        }
+        if (highest->unmarked_count && highest->stamp == record->stamp) {
+            highest->unmarked_count--;
+            record->is_fallback = true;
+            incarnation = record->incarnation;
+        }
+    }
+}
+
+struct table_record *table_job_find_surplus(struct table_job *job)
 {
     size_t counts[TABLE_RECORD_OUTLINE + 1] = {0};
     for (struct table_record *record = job->records; record; record = record->next) {
         const size_t count_max = record->kind == TABLE_RECORD_DELETE ? TABLE_JOB_OLD_DELETE_COUNT_MAX
                                                                      : TABLE_JOB_OLD_DEFINITION_COUNT_MAX;
-        if (!record->is_live && !table_record_is_pause_or_resume(record) &&
-            ++counts[record->kind] > count_max)
+        if (record->is_live || table_record_is_pause_or_resume(record) || ++counts[record->kind] <= count_max)
+            continue;
+        if (!record->is_fallback)
             return record;
+        record->is_hidden = true;
     }
     return NULL;
 }
@@ -491,7 +525,10 @@ enum permission table_job_permission(const struct table_job *job)
 
 const struct table_record *table_job_next_record(const struct table_job *job, const struct table_record *last)
 {
-    return last ? last->next : job->records;
+    const struct table_record *record = last ? last->next : job->records;
+    while (record && record->is_hidden && !record->is_live)
+        record = record->next;
+    return record;
 }
 
 const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last)

@@ -8,8 +8,8 @@
 //                limit.
 //   pauses       the pauses of that incarnation that no resume has lifted
 // The live records determine this state: the active definition, conflicts, open pauses, resumes and the
-// highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, because a
-// revocation can invalidate the records that superseded them.
+// highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, and each
+// key's highest for good, because a revocation can invalidate the records that superseded them.
 // A secret is an entry of the same type, with secret records in place of definitions and a name of its own.
 // Its records may be pages (proto/record/secret_record.h), which compete only where they overlap. A node thus
 // keeps the old value until its new page arrives, and a table that holds one node's pages agrees on them.
@@ -80,8 +80,13 @@ bool table_job_update(struct table_job *job, struct fingerprint *live);
 // The part of table_job_update() for one pause or resume. Such a record affects only itself and the pauses
 // that it names.
 bool table_job_update_pause(struct table_job *job, struct table_record *record, struct fingerprint *live);
+// Marks the records that take effect if those of other keys become void: each key's highest definition,
+// deletion or set of pages, and the pauses and resumes of such a definition once it is deleted. Where others
+// are dropped, these are only hidden, so no key can evict what another has signed.
+void table_job_mark_fallbacks(struct table_job *job);
 // Returns a superseded definition, page, outline or delete below the highest ones that are kept, or NULL.
-struct table_record *table_job_find_surplus(const struct table_job *job);
+// Hides the fallbacks among those instead.
+struct table_record *table_job_find_surplus(struct table_job *job);
 
 // What one key has of a job's records. The limits of a job apply to each key, so none can lock others out.
 struct table_job_own {
@@ -145,7 +150,7 @@ const struct table_job_page *table_job_next_page(struct table_job *entry, const 
 const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last);
 const struct table_record *table_job_next_conflict(const struct table_job *job,
                                                    const struct table_record *last);
-// Iterates over all of the job's records, including superseded ones, highest version first.
+// Iterates over the job's records, including superseded ones that are not hidden, highest version first.
 const struct table_record *table_job_next_record(const struct table_job *job,
                                                  const struct table_record *last);
 

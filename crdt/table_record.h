@@ -49,6 +49,8 @@ struct table_record {
     uint8_t kind;            // enum table_record_kind
     uint8_t permission;      // enum permission, as of the last check against the authority log
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers
+    bool is_fallback;        // see table_job_mark_fallbacks()
+    bool is_hidden;          // it would have been dropped if it were no fallback
     bool is_charged, is_charged_as_live, is_obsolete; // private to crdt/table_shares.c
     bool has_outline;   // a definition that table_record_outline() has succeeded on; a cache
     uint8_t envelope[]; // the signed bytes as received

@@ -139,8 +139,11 @@ static bool is_listed(struct check *check, const struct rollback_entry *latest)
 // is valid. A narrowing grant has that effect on a definition that the granting node had not seen.
 static bool is_forgotten(const struct check *check, const struct rollback_entry *latest)
 {
-    if (!latest || latest->definition.incarnation ||
-        latest->deleted.incarnation > check->definition.incarnation)
+    const struct rollback_definition record = {.incarnation = check->definition.incarnation,
+                                               .version = check->definition.version,
+                                               .stamp = check->definition.stamp,
+                                               .by.id = check->entry->id};
+    if (!latest || latest->definition.incarnation || rollback_is_superseded(latest, &record))
         return false;
     struct permission_request request = permission_for_definition(&check->definition);
     request.record = &check->entry->id;

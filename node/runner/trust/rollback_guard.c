@@ -7,6 +7,7 @@
 #include "crdt/job_table.h"
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/transient_job.h"
 
 enum {
@@ -307,16 +308,30 @@ static void read_signed(struct reader *reader, struct rollback_signed *ret)
     reader_copy(reader, ret->signer.b, sizeof ret->signer.b);
 }
 
+static void add_definition(struct buffer *out, const struct rollback_definition *definition)
+{
+    buffer_add_u64(out, definition->incarnation);
+    buffer_add_u64(out, definition->version);
+    buffer_add_u64(out, definition->stamp);
+    add_signed(out, &definition->by);
+}
+
+static struct rollback_definition read_definition(struct reader *reader)
+{
+    struct rollback_definition definition = {.incarnation = reader_u64(reader)};
+    definition.version = reader_u64(reader);
+    definition.stamp = reader_u64(reader);
+    read_signed(reader, &definition.by);
+    return definition;
+}
+
 static void encode(const struct rollback_entry *entry, struct buffer *out)
 {
     buffer_add_u8(out, FORMAT);
     buffer_add(out, entry->job, sizeof entry->job);
     buffer_add_u64(out, entry->deleted.incarnation);
     add_signed(out, &entry->deleted.by);
-    buffer_add_u64(out, entry->definition.incarnation);
-    buffer_add_u64(out, entry->definition.version);
-    buffer_add_u64(out, entry->definition.stamp);
-    add_signed(out, &entry->definition.by);
+    add_definition(out, &entry->definition);
     buffer_add_u16(out, (uint16_t)entry->pause_count);
     for (size_t i = 0; i < entry->pause_count; i++) {
         add_signed(out, &entry->pauses[i].by);
@@ -331,6 +346,9 @@ static void encode(const struct rollback_entry *entry, struct buffer *out)
         add_signed(out, &entry->lifts[i].by);
     }
     buffer_add_u64(out, (uint64_t)entry->expires_ms);
+    buffer_add_u16(out, (uint16_t)entry->fallback_count); // version 1.1 neither writes nor reads these
+    for (size_t i = 0; i < entry->fallback_count; i++)
+        add_definition(out, &entry->fallbacks[i]);
 }
 
 static void decode_pauses(struct reader *reader, struct rollback_entry *entry)
@@ -365,17 +383,15 @@ static void load_entry(void *context, struct bytes payload)
     struct rollback_entry *entry = format == FORMAT ? get(guard, job) : NULL;
     if (!entry)
         return;
-    struct rollback_definition definition = {0};
-    entry->pause_count = entry->lift_count = 0;
+    entry->pause_count = entry->lift_count = entry->fallback_count = 0;
     entry->deleted.incarnation = reader_u64(&reader);
     read_signed(&reader, &entry->deleted.by);
-    definition.incarnation = reader_u64(&reader);
-    definition.version = reader_u64(&reader);
-    definition.stamp = reader_u64(&reader);
-    read_signed(&reader, &definition.by);
+    const struct rollback_definition definition = read_definition(&reader);
     set_definition(guard, entry, &definition);
     decode_pauses(&reader, entry);
     entry->expires_ms = (int64_t)reader_u64(&reader);
+    for (size_t count = reader_u16(&reader); count > 0; count--)
+        (void)rollback_keep_fallback(entry, read_definition(&reader));
 }
 
 static int append(struct append_log *log, const struct rollback_entry *entry)
@@ -412,6 +428,7 @@ static void free_entry(struct rollback_entry *entry)
 {
     free(entry->pauses);
     free(entry->lifts);
+    free(entry->fallbacks);
     free(entry);
 }
 
@@ -462,17 +479,6 @@ int rollback_sync(struct rollback_guard *guard)
 
 // --- applying records ---
 
-static int compare(const struct rollback_definition *a, const struct rollback_definition *b)
-{
-    if (a->incarnation != b->incarnation)
-        return a->incarnation < b->incarnation ? -1 : 1;
-    if (a->version != b->version)
-        return a->version < b->version ? -1 : 1;
-    if (a->stamp != b->stamp)
-        return a->stamp < b->stamp ? -1 : 1;
-    return memcmp(a->by.id.b, b->by.id.b, sizeof a->by.id.b);
-}
-
 struct rollback_newest rollback_find_newest(const struct rollback_guard *guard, const char *namespace_name,
                                             const char *name)
 {
@@ -482,12 +488,20 @@ struct rollback_newest rollback_find_newest(const struct rollback_guard *guard, 
                                 *outline = find(guard, key);
     struct rollback_definition newest = job ? job->definition : (struct rollback_definition){0};
     newest.by.id = (struct hash){0}; // an outline wins against its own definition, which may be withdrawn
-    const bool is_outlined = outline && compare(&outline->definition, &newest) > 0;
+    const bool is_outlined = outline && rollback_compare(&outline->definition, &newest) > 0;
     const struct rollback_entry *winner = is_outlined ? outline : job;
     if (!winner)
         return (struct rollback_newest){0};
     return (struct rollback_newest){
         MAX_OF(winner->definition.incarnation, job ? job->deleted.incarnation : 0), winner->definition.by.id};
+}
+
+// Handles a record that does not advance the entry. Returns `outcome`, or -errno.
+static int pass_over(struct rollback_guard *guard, struct rollback_entry *entry,
+                     struct rollback_definition record, int outcome)
+{
+    const int r = rollback_keep_fallback(entry, record) ? append(&guard->log, entry) : 0;
+    return r ? r : outcome;
 }
 
 // Makes `candidate` the entry's definition if it is newer. `entry` is NULL if the guard is full.
@@ -496,12 +510,13 @@ static int advance(struct rollback_guard *guard, struct rollback_entry *entry,
 {
     if (!entry)
         return ROLLBACK_FULL;
-    int order = compare(candidate, &entry->definition);
-    if (order == 0)
+    const struct rollback_definition previous = entry->definition;
+    if (rollback_compare(candidate, &previous) == 0)
         return ROLLBACK_KNOWN;
-    if (order < 0 || candidate->incarnation < entry->deleted.incarnation)
-        return ROLLBACK_SUPERSEDED;
+    if (rollback_is_superseded(entry, candidate))
+        return pass_over(guard, entry, *candidate, ROLLBACK_SUPERSEDED);
     set_definition(guard, entry, candidate);
+    (void)rollback_keep_fallback(entry, previous);
     drop_outdated(entry);
     return append(&guard->log, entry);
 }
@@ -537,9 +552,13 @@ int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
         get_named(guard, removal->namespace_name, removal->name, removal->is_secret ? SECRET : JOB);
     if (!entry)
         return ROLLBACK_FULL;
-    if (removal->incarnation <= entry->deleted.incarnation)
-        return removal->incarnation == entry->deleted.incarnation ? ROLLBACK_KNOWN : ROLLBACK_SUPERSEDED;
-    entry->deleted = (struct rollback_delete){removal->incarnation, *by};
+    const struct rollback_definition previous = entry->deleted,
+                                     record = {.incarnation = removal->incarnation, .by = *by};
+    if (record.incarnation <= previous.incarnation)
+        return pass_over(guard, entry, record,
+                         record.incarnation == previous.incarnation ? ROLLBACK_KNOWN : ROLLBACK_SUPERSEDED);
+    entry->deleted = record;
+    (void)rollback_keep_fallback(entry, previous);
     drop_outdated(entry);
     return append(&guard->log, entry);
 }
@@ -590,6 +609,22 @@ int rollback_pause(struct rollback_guard *guard, const struct pause *pause, cons
 
 // --- applying revocations ---
 
+// Puts the highest fallback into effect. A definition only bars lower ones until the network process resends
+// it.
+static void fall_back(struct rollback_guard *guard, struct rollback_entry *entry)
+{
+    const struct rollback_definition definition = entry->definition, deleted = entry->deleted;
+    for (size_t i = 0; i < entry->fallback_count; i++) {
+        const struct rollback_definition *fallback = &entry->fallbacks[i];
+        if (!incarnation_exists(fallback->incarnation) && fallback->incarnation > entry->deleted.incarnation)
+            entry->deleted = *fallback;
+        if (incarnation_exists(fallback->incarnation) && rollback_compare(fallback, &definition) > 0)
+            set_definition(guard, entry, &(struct rollback_definition){0});
+    }
+    (void)rollback_keep_fallback(entry, definition);
+    (void)rollback_keep_fallback(entry, deleted);
+}
+
 static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
                     const struct invalidation *change)
 {
@@ -602,9 +637,16 @@ static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
         // The key that signed the job's deletion was revoked, so undo the deletion. Jobs of this name that
         // are older than the current definition still count as deleted.
         uint64_t before = entry->definition.incarnation ? entry->definition.incarnation - 1 : 0;
-        entry->deleted = (struct rollback_delete){before, entry->definition.by};
+        entry->deleted = (struct rollback_definition){.incarnation = before, .by = entry->definition.by};
         changed = true;
     }
+    for (size_t i = entry->fallback_count; i-- > 0;)
+        if (is_void(change, &entry->fallbacks[i].by)) {
+            entry->fallbacks[i] = entry->fallbacks[--entry->fallback_count];
+            changed = true;
+        }
+    if (changed)
+        fall_back(guard, entry);
     return changed;
 }
 

@@ -5,7 +5,8 @@
 // them. A compromised network process can withhold newer records, but cannot undo one by presenting an older
 // one. Only a revocation by a root key lowers the state: the revoked signer's definitions, pauses, resumes
 // and deletes become void unless the revocation lists them (crdt/permission_check.h), and the network process
-// resends the records that they had replaced.
+// resends the records that they had replaced. The state never falls below the highest definition or deletion
+// of any other key, which is kept as a fallback.
 // Secrets are protected in the same way, under names of their own, with the secret record as the definition.
 // So are the outlines of upstream jobs (proto/record/job_outline.h).
 // These are the rules of crdt/table_job_merge.h in compact form: a name costs about 200 bytes, because
@@ -28,6 +29,7 @@ enum {
     ROLLBACK_FULL,       // no space for another name (TABLE_NAME_COUNT_MAX), or for another pause of this job
     // Maximum entries stored per job. Each pause counts as one, and so does each cancellation of a pause.
     ROLLBACK_PAUSE_COUNT_MAX = 512,
+    ROLLBACK_FALLBACK_COUNT_MAX = 256, // keys per name; beyond that, the lowest record is forgotten
 };
 
 // Identifies a signed record and its signer.
@@ -36,15 +38,12 @@ struct rollback_signed {
     struct node_id signer;
 };
 
-struct rollback_definition { // incarnation 0 means no definition
+// A definition, or a deletion, which has an even incarnation and no version or stamp. Incarnation 0 means
+// none.
+struct rollback_definition {
     uint64_t incarnation, version, stamp;
     struct rollback_signed by;
     bool is_withdrawn; // see rollback_set_withdrawn()
-};
-
-struct rollback_delete { // incarnation 0 means never deleted
-    uint64_t incarnation;
-    struct rollback_signed by;
 };
 
 struct rollback_pause {
@@ -63,10 +62,12 @@ struct rollback_lift { // cancellation of one pause by a resume record
 struct rollback_entry {
     uint8_t job[16];    // hash of the job name
     int64_t expires_ms; // wall time at which a transient job expires, otherwise 0
-    struct rollback_delete deleted;
+    struct rollback_definition deleted;
     struct rollback_definition definition;
-    struct rollback_pause *pauses; // owned
-    struct rollback_lift *lifts;   // owned
+    struct rollback_pause *pauses;         // owned
+    struct rollback_lift *lifts;           // owned
+    struct rollback_definition *fallbacks; // owned; see rollback_keep_fallback()
+    size_t fallback_count, fallback_capacity;
     size_t pause_count, pause_capacity;
     size_t lift_count, lift_capacity;
     struct rollback_entry *next_by_id; // next entry in the same `by_id` bucket
@@ -101,6 +102,12 @@ bool rollback_has_definition(const struct rollback_guard *guard, const struct ha
 // Returns the job's incarnation, a counter that increases each time a job of this name is created or deleted.
 // An odd value means that the job exists, an even one that it was deleted, and 0 that neither is known.
 uint64_t rollback_incarnation(const struct rollback_entry *entry);
+// Orders records by (incarnation, version, stamp, record id), lowest first.
+int rollback_compare(const struct rollback_definition *a, const struct rollback_definition *b);
+// Keeps a superseded record in memory if it is its key's highest. Returns true if the entry has changed.
+bool rollback_keep_fallback(struct rollback_entry *entry, struct rollback_definition record);
+// Returns true if a higher definition or deletion than `record` is known.
+bool rollback_is_superseded(const struct rollback_entry *entry, const struct rollback_definition *record);
 bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms);
 
 struct rollback_newest {

@@ -223,6 +223,32 @@ static void earlier_pauses_do_not_slow_the_next(void **state)
     assert_in_range(pause_and_resume(2600, 200), 0, 4 * first);
 }
 
+static void no_key_evicts_the_last_records_of_another(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"removed", "paused"};
+    assert_int_equal(submit(support_define(&fx, &fx.alice, "removed", 1, 1)), 0);
+    assert_int_equal(submit(support_delete(&fx, &fx.alice, "removed", 2, 5)), 0);
+    assert_int_equal(submit(support_define(&fx, &fx.alice, "paused", 1, 2)), 0);
+    assert_int_equal(submit(support_pause(&fx, &fx.alice, "paused", 1, 5)), 0);
+    const struct hash before = table_digest(&fx.table);
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        for (uint64_t incarnation = 3; incarnation < 3 * TABLE_JOB_OLD_DELETE_COUNT_MAX; incarnation += 2) {
+            assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.bob, names[i], incarnation, 1)),
+                             0);
+            assert_int_equal(submit(support_delete(&fx, &fx.bob, names[i], incarnation + 1, 9)), 0);
+        }
+    table_prune(&fx.table, SUPPORT_WALL_MS + 36 * DAY);
+    assert_int_equal(fx.table.live.count, 2);
+    assert_int_equal(fx.table.records.count, 2 + 3);
+    const struct table_job *job = support_table_job(&fx, "paused");
+    assert_null(table_job_next_record(job, job->records)); // an old definition must vouch for no node
+    support_trust_entry(&fx.trust, support_revoke(SUPPORT_BOB, support_stamp(10)), NULL);
+    table_recheck(&fx.table, &fx.trust.log);
+    const struct hash after = table_digest(&fx.table);
+    assert_true(hash_equal(&before, &after));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -234,6 +260,7 @@ int main(void)
         TEST(excess_merges_alike_in_any_order),
         TEST(conflicts_are_limited_alike_in_any_order),
         TEST(earlier_pauses_do_not_slow_the_next),
+        TEST(no_key_evicts_the_last_records_of_another),
         TEST(pauses_of_one_key_lock_no_other_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

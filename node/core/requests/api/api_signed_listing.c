@@ -48,16 +48,21 @@ static void reply_header(struct api *api, uint64_t client, const struct record_i
 
 // Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
 // are left out, since they expire quickly. So are crafted records that use up the incarnation numbers of a
-// name, which only becomes usable again if the revocation voids them.
+// name, which only becomes usable again if the revocation voids them. The deletion that then takes effect is
+// listed, because a node that joined later holds no earlier one.
 static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
 {
-    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
+    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));) {
+        size_t deletion_count = 0;
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
-            if (record->is_live && node_id_equal(&by, signer) &&
-                record->incarnation < stamp_of_wall_ms(api->self->wall_ms))
+            if (!table_record_counts(record) || record->incarnation >= stamp_of_wall_ms(api->self->wall_ms))
+                continue;
+            const bool is_kept = record->kind == TABLE_RECORD_DELETE ? !deletion_count++ : record->is_live;
+            if (is_kept && node_id_equal(&by, signer))
                 reply_header(api, client, &record->id, record);
         }
+    }
 }
 
 // Sends the ids of the signer's outlines that workers need, each with the header of its definition.

@@ -241,6 +241,54 @@ static void only_a_revocation_lowers_the_guard(void **state)
     support_trust_deinit(&trust);
 }
 
+// Applies the record of that rank in the history of a job that is edited once before each deletion.
+static int apply_ranked(struct world *world, unsigned job, unsigned rank, const struct node_id *signer)
+{
+    struct removal removal = {.namespace_name = "main", .incarnation = rank / 3 * 2 + 2};
+    snprintf(removal.name, sizeof removal.name, "job-%u", job);
+    struct definition definition = support_definition(removal.name);
+    definition.incarnation = removal.incarnation - 1;
+    definition.version = 1 + rank % 3;
+    const struct rollback_signed by = {{{(uint8_t)job, (uint8_t)rank, signer->b[0], signer->b[1]}}, *signer};
+    return rank % 3 == 2 ? rollback_delete(&world->guard, &removal, &by)
+                         : rollback_define(&world->guard, &definition, &by);
+}
+
+static void a_void_key_takes_back_nothing_of_another(void **state)
+{
+    enum { JOB_COUNT = 250, RANK_COUNT = 9 };
+    struct world *world = *state;
+    struct support_trust trust;
+    support_trust_init(&trust);
+    support_trust_operators(&trust, 2);
+    const struct envelope_signer signer = support_signer(NULL, SUPPORT_ALICE);
+    const struct node_id alice = node_id_of(&signer.key), bob = by_number(0).signer;
+    unsigned highest[JOB_COUNT] = {0};
+    uint64_t seed = 1;
+    for (unsigned i = 0; i < 6 * JOB_COUNT; i++) {
+        const unsigned job = i % JOB_COUNT, rank = (unsigned)(support_random(&seed) % RANK_COUNT);
+        const bool is_alice = support_random(&seed) % 2;
+        assert_true(apply_ranked(world, job, rank, is_alice ? &alice : &bob) >= 0);
+        highest[job] = MAX_OF(highest[job], is_alice ? rank : 0);
+    }
+    reopen(world);
+    support_trust_entry(&trust, support_revoke(SUPPORT_BOB, support_stamp(1000)), NULL);
+    assert_int_equal(rollback_recheck(&world->guard, &trust.log), 0);
+    reopen(world);
+    for (unsigned job = 0; job < JOB_COUNT; job++)
+        for (unsigned rank = 0; rank < RANK_COUNT; rank += 1 + rank % 3) { // replays the definitions
+            const int outcome = apply_ranked(world, job, rank, &alice);
+            assert_true(outcome == ROLLBACK_KNOWN ||
+                        (outcome == ROLLBACK_SUPERSEDED) == (rank < highest[job]));
+            char name[NAME_SIZE];
+            snprintf(name, sizeof name, "job-%u", job);
+            const struct rollback_entry *entry = rollback_find(&world->guard, "main", name);
+            assert_true(entry->definition.incarnation <= entry->deleted.incarnation ||
+                        entry->definition.by.id.b[1] >= highest[job]);
+        }
+    support_trust_deinit(&trust);
+}
+
 static void many_names_are_kept_and_the_file_is_rewritten(void **state)
 {
     struct world *world = *state;
@@ -350,6 +398,7 @@ int main(void)
         TEST(pruning_old_pauses_never_resumes_a_job),
         TEST(active_pauses_are_never_pruned),
         TEST(only_a_revocation_lowers_the_guard),
+        TEST(a_void_key_takes_back_nothing_of_another),
         TEST(transient_jobs_are_forgotten_across_restarts),
         TEST(many_names_are_kept_and_the_file_is_rewritten),
         cmocka_unit_test(definition_cache_evicts_least_recently_used),

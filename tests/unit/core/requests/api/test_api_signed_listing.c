@@ -49,6 +49,19 @@ static void effective_records_of_a_signer_are_listed(void **state)
     assert_int_equal(got->count, 2); // the second is this node's record, which Alice signed
 }
 
+static void highest_deletion_below_a_crafted_one_is_listed(void **state)
+{
+    (void)state;
+    const struct envelope_signer *bob = &core->keys.bob;
+    const struct support_record kept = support_delete(&core->keys, bob, "report", 4, 1000);
+    support_core_add_record(core, support_delete(&core->keys, bob, "report", 2, 1000));
+    support_core_add_record(core, kept);
+    support_core_add_record(core, support_delete(&core->keys, bob, "report", UINT64_C(1) << 62, 1000));
+    const struct support_replies *got = query_signed_by(bob);
+    assert_int_equal(got->count, 1);
+    assert_true(has(got, &kept.id));
+}
+
 static void outline_that_a_worker_needs_is_listed(void **state)
 {
     (void)state;
@@ -134,6 +147,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(effective_records_of_a_signer_are_listed),
+        SUPPORT_CORE_TEST(highest_deletion_below_a_crafted_one_is_listed),
         SUPPORT_CORE_TEST(revocations_of_tokens_are_listed),
         SUPPORT_CORE_TEST(malformed_signer_id_is_refused),
         SUPPORT_CORE_TEST(outline_that_a_worker_needs_is_listed),
