@@ -16,6 +16,7 @@
 #include "node/cli/output/typed_time_parser.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
+#include "proto/reason/reason.h"
 
 struct dropped {     // the waiting work that the removal of a job drops
     bool is_service; // the removal also stops its run
