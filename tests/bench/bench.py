@@ -327,6 +327,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "devices": devices.measure, "thousand": scale.measure_thousand,
          "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
          "outbound": failover.measure_outbound, "drain": failover.measure_drain, "regression": regression.measure,
+         "step": regression.measure_step,
          "kill": regression.measure_kill, "delay": regression.measure_delay, "false-failovers": false_failovers.measure}
 
 
@@ -348,6 +349,7 @@ def main():
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
     parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against, only=options.only)
     parts["kill"] = functools.partial(PARTS["kill"], against=options.against)
+    parts["step"] = functools.partial(PARTS["step"], against=options.against)
     parts["delay"] = functools.partial(PARTS["delay"], build=BUILD, against=options.against)
     parts["false-failovers"] = functools.partial(PARTS["false-failovers"], against=options.against)
     parts["batch"] = functools.partial(PARTS["batch"], against=options.against)

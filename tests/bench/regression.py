@@ -11,6 +11,7 @@ import flash
 import fleet
 import metered
 import released
+import sets
 import starts
 import tables
 import traffic
@@ -49,6 +50,16 @@ def compare_starts(table, rounds, binaries, mark):
         table.add("start rate, bursts of 500", *(starts.burst_rate(result, 500) for result in bursts), "/s", AT_LEAST)
         if any(result.missing for result in bursts):
             table.remark("regression: runs were missed, so the start rate is unreliable; is the machine busy?")
+
+
+def compare_step(table, rounds, binaries):
+    for number in range(rounds):
+        costs_ms = alternate(number, binaries, lambda binary: statistics.median(sets.step_costs(0, 5, binary=binary)))
+        table.add("CPU of a chain's step", *costs_ms, "ms", AT_MOST)
+
+
+def measure_step(table, rounds, against):
+    compare_step(table, rounds, (fleet.BINARY, released.resolve(against, is_optimized=True)))
 
 
 def compare_failover(table, rounds, binaries):
@@ -94,6 +105,7 @@ def measure(table, rounds, build, against, only):
     table.remark(f"regression: the baseline is {against}")
     if only != "counts":
         compare_starts(table, rounds, binaries, os.path.join(build, "tests", "bench", "bench_mark"))
+        compare_step(table, rounds, binaries)
         compare_failover(table, rounds, binaries)
     if only == "timings":
         return

@@ -60,8 +60,8 @@ def cpu_ms(node, action):
     return 1000 * (used_s() - before_s)
 
 
-def step_costs(idle_count, rounds, length=100):
-    with tables.Agents() as agents:
+def step_costs(idle_count, rounds, length=100, binary=None):
+    with tables.Agents(binary=binary) as agents:
         node, mark = agents.first_node(), agents.path("mark")
         jobs = idle_jobs(["step0", *(f"up{i}" for i in range(idle_count))])
         for i in range(idle_count):
