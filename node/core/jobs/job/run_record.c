@@ -33,9 +33,12 @@ static bool begins_run(const struct self *self, const struct event_row *row)
 {
     const struct ledger_occurrence *task = row_occurrence(row);
     const bool is_own_task = node_id_equal(&task->target, &row->signer);
+    // A node that catches up leaves the record to the others, whose tasks may have been pruned meanwhile.
+    const bool may_catch_up = node_id_equal(&row->signer, &self->id) && hash_is_zero(&task->cause);
     if (row->kind == EVENT_ROW_CLAIM)
         return is_own_task && row->is.claim.count == 1 &&
-               (!task->due_ms || row->is.claim.at_ms > self->wall_ms - MINUTE_MS);
+               (!task->due_ms ||
+                (may_catch_up ? task->due_ms : row->is.claim.at_ms) > self->wall_ms - MINUTE_MS);
     if (row->kind != EVENT_ROW_SKIP || task->due_ms || attempts_is_provisional(row->is.skip.reason))
         return false;
     return is_own_task || (node_id_equal(&row->signer, &self->id) &&

@@ -147,7 +147,9 @@ static void fill_run(const struct schedule *schedule, struct queue_entry *entry,
         return;
     }
     const struct job *job = entry->owner;
-    fill_pending(schedule, job, FIND_BY(job->pending.items, job->pending.count, entry, &entry), row);
+    const struct jobs_pending *pending = FIND_BY(job->pending.items, job->pending.count, entry, &entry);
+    assert(pending);
+    fill_pending(schedule, job, pending, row);
 }
 
 static void fill_duration(const struct schedule *schedule, const struct queue_entry *entry,
