@@ -71,17 +71,14 @@ static int compare_target(const void *id, const void *row)
 static void add_absent_tasks(struct history *history, size_t at, const struct history_nodes *nodes)
 {
     struct history_item *row = &history->items[at];
-    const size_t found =
-        hash_index_get(&history->record_index, attempts_key_hash(row->job, row->incarnation, &row->key));
-    struct history_record record = found ? history->records[found - 1] : (struct history_record){0};
+    struct history_record record = history_find_record(history, row);
     // The tasks of a cause that is still valid are never pruned
     if (history_time_ms(row) <= nodes->complete_ms &&
         (row->key.due_ms || nodes->complete_ms == INT64_MAX || nodes->wall_ms > record.deadline_ms))
         record = (struct history_record){0};
     row->deadline_ms = record.deadline_ms;
     row->is_excused = record.is_excused;
-    if (record.is_paced &&
-        (nodes->wanted || nodes->wall_ms <= record.deadline_ms)) // nothing waits for such nodes
+    if (record.is_paced && nodes->wanted) // no dependent job waits for such nodes
         record.count = 0;
     size_t count = 0;
     AUTO_FREE struct node_id *expected =

@@ -186,9 +186,35 @@ static void apply_skip(struct history *history, const struct event_row *row, uin
     due->reason = base_copy_text(skip->reason);
 }
 
+// Returns what stands for the due time in the index of a record for several.
+static int64_t span_key_ms(int64_t due_ms)
+{
+    return -1 - due_ms / LEDGER_SPAN_MS;
+}
+
+struct history_record history_find_record(const struct history *history, const struct history_item *run)
+{
+    const int64_t due_ms = run->key.due_ms, keys_ms[] = {due_ms, span_key_ms(due_ms)};
+    struct attempts_key key = run->key;
+    for (size_t i = 0; i < COUNT_OF(keys_ms); i++) {
+        key.due_ms = keys_ms[i];
+        const size_t found =
+            hash_index_get(&history->record_index, attempts_key_hash(run->job, run->incarnation, &key));
+        if (!found || due_ms < history->records[found - 1].first_ms ||
+            due_ms > history->records[found - 1].last_ms)
+            continue;
+        struct history_record record = history->records[found - 1];
+        record.deadline_ms += due_ms - record.first_ms;
+        return record;
+    }
+    return (struct history_record){0};
+}
+
 static void merge_record(struct history *history, const struct ledger_result *page)
 {
-    struct attempts_key key = attempts_key_of(&page->occurrence, page->occurrence.due_ms);
+    const int64_t due_ms = page->occurrence.due_ms;
+    struct attempts_key key =
+        attempts_key_of(&page->occurrence, page->span_ms ? span_key_ms(due_ms) : due_ms);
     key.target = (struct node_id){{0}};
     const uint64_t hash = attempts_key_hash(page->occurrence.job, page->occurrence.incarnation, &key);
     if (!hash_index_get(&history->record_index, hash)) {
@@ -197,6 +223,8 @@ static void merge_record(struct history *history, const struct ledger_result *pa
         hash_index_put(&history->record_index, hash, history->record_count);
     }
     struct history_record *record = &history->records[hash_index_get(&history->record_index, hash) - 1];
+    record->first_ms = earlier_ms(record->first_ms, due_ms);
+    record->last_ms = MAX_OF(record->last_ms, due_ms + page->span_ms);
     record->is_paced &= page->is_paced;
     record->is_excused &= page->status == LEDGER_SKIPPED;
     record->deadline_ms = MAX_OF(record->deadline_ms, page->deadline_ms);

@@ -75,7 +75,8 @@ struct history_item {
 };
 
 struct history_record { // the merged pages and copies of a run record (node/core/jobs/job/run_record.h)
-    int64_t deadline_ms;
+    int64_t first_ms, last_ms; // its due times, or 0
+    int64_t deadline_ms;       // of the first
     bool is_paced, is_excused;
     struct node_id *nodes; // owned, sorted
     size_t count, capacity;
@@ -98,6 +99,8 @@ void history_deinit(struct history *history);
 void history_drop_attempts(struct history_item *row);
 // Adds a claim, result or skip record that is stored on node `source`. Other kinds of rows are ignored.
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source);
+// Returns the record of a run on every node, which borrows from the history, or zero if there is none.
+struct history_record history_find_record(const struct history *history, const struct history_item *run);
 // Notes that `source` stores every record that has been added from `like`.
 void history_add_holder(struct history *history, const struct node_id *source, const struct node_id *like);
 // Sorts the rows newest first, with the tasks of a fan-out run directly after that run.

@@ -98,7 +98,8 @@ int64_t row_last_due_ms(const struct event_row *row)
     case EVENT_ROW_CLAIM:
         return ledger_claim_due_ms(&row->is.claim, row->is.claim.count - 1);
     case EVENT_ROW_RESULT:
-        return ledger_result_due_ms(&row->is.result, row->is.result.count ? row->is.result.count - 1 : 0);
+        return ledger_result_due_ms(&row->is.result, row->is.result.count ? row->is.result.count - 1 : 0) +
+               row->is.result.span_ms;
     case EVENT_ROW_SKIP:
         return row->is.skip.last_due_ms;
     case EVENT_ROW_CURSOR:

@@ -326,6 +326,8 @@ static void ledger_read_result(struct codec *codec, void *out)
     ledger_check_range(codec, &result->occurrence, result->count, result->step_ms);
     codec_check(codec,
                 !values_find_malformed(result->values) && (result->count == 1 || !result->values.size));
+    codec_check(codec, !result->span_ms || (result->is_summary && result->absent_count &&
+                                            hash_is_zero(&result->occurrence.cause)));
     result->late_ms = ledger_read_times(codec, in->late_ms, in->n_late_ms, result->count);
     result->took_ms = ledger_read_times(codec, in->took_ms, in->n_took_ms, result->count);
     if (result->count == 1)
@@ -381,6 +383,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_IDS(1100, struct ledger_result, absent, absent_count, LEDGER_ABSENT_COUNT_MAX),
     CODEC_INSTANT(1101, struct ledger_result, deadline_ms),
     CODEC_ANY(1102, struct ledger_result, is_paced),
+    CODEC_NUMBER(1103, struct ledger_result, span_ms, 0, LEDGER_SPAN_MS - 1),
     CODEC_ID(15, struct ledger_result, definition),
     CODEC_ID_OR_ZERO(19, struct ledger_result, receipt),
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),

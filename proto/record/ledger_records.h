@@ -181,6 +181,7 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     const struct node_id *absent;
     size_t absent_count;
     int64_t deadline_ms;
+    uint32_t span_ms; // it also holds for the due times up to this much later, within one LEDGER_SPAN_MS
     // For a failed command of an at-most-once job, lets the voters grant a retry (ballot.h); otherwise zero
     struct hash receipt;
     struct ledger_usage usage; // resource usage of the run, or of the first run if the result covers several
@@ -268,6 +269,9 @@ void ledger_segments_encode(const struct ledger_segment *items, size_t count, st
 
 struct hash ledger_segment_hash(const struct ledger_segment *segment);
 
-enum { LEDGER_ABSENT_COUNT_MAX = 256 }; // nodes in one page of a run record
+enum {
+    LEDGER_ABSENT_COUNT_MAX = 256, // nodes in one page of a run record
+    LEDGER_SPAN_MS = 10 * 1000,    // the runs of a frequent job share a record between two multiples of this
+};
 
 #endif

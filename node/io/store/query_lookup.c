@@ -287,7 +287,7 @@ struct walk {
 static struct series run_of(const struct series *item)
 {
     struct series run = *item;
-    if (run_target_of(&item->first.target) != RUN_ANY_NODE)
+    if (run_target_of(&item->first.target) == RUN_ONE_NODE)
         run.first.due_ms = item->last_ms;
     run.first.target = (struct node_id){{0}};
     return run;
@@ -327,7 +327,9 @@ static int list(struct result_set *set, struct walk *walk, const struct series *
     int outcome = walk->query->failed && run_target_of(&item->first.target) != RUN_ANY_NODE
                       ? find_success(set, item, &success)
                       : 0;
-    if (!outcome && !success && walk->query->failed)
+    // A run record may name nodes that the summary of its run has not waited for.
+    if (!outcome && !success && walk->query->failed &&
+        spread_task_of(&item->first.target).count != SPREAD_COUNT_MAX)
         outcome = find_success(set, series, &success);
     // A former replica may know only the failure, so a repair is sent too, beside the limit.
     if (outcome || success == SUCCESS_FIRST_ROUND || (!success && walk->listed_count++ == walk->query->limit))

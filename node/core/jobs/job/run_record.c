@@ -33,12 +33,8 @@ static bool begins_run(const struct self *self, const struct event_row *row)
 {
     const struct ledger_occurrence *task = row_occurrence(row);
     const bool is_own_task = node_id_equal(&task->target, &row->signer);
-    // A node that catches up leaves the record to the others, whose tasks may have been pruned meanwhile.
-    const bool may_catch_up = node_id_equal(&row->signer, &self->id) && hash_is_zero(&task->cause);
     if (row->kind == EVENT_ROW_CLAIM)
-        return is_own_task && row->is.claim.count == 1 &&
-               (!task->due_ms ||
-                (may_catch_up ? task->due_ms : row->is.claim.at_ms) > self->wall_ms - MINUTE_MS);
+        return is_own_task && (!task->due_ms || row->is.claim.at_ms > self->wall_ms - MINUTE_MS);
     if (row->kind != EVENT_ROW_SKIP || task->due_ms || attempts_is_provisional(row->is.skip.reason))
         return false;
     return is_own_task || (node_id_equal(&row->signer, &self->id) &&
@@ -57,9 +53,12 @@ static struct inquiry *open_draft(struct self *self, const struct ledger_occurre
         is_skip && row->is.skip.triggered_ms ? row->is.skip.triggered_ms : row_written_ms(row);
     draft->run = (struct history_item){.incarnation = run->incarnation,
                                        .key = attempts_key_of(run, run->due_ms),
+                                       .last_due_ms = row_last_due_ms(row),
                                        .root = is_skip ? row->is.skip.root : row->is.claim.root,
                                        .at_ms = MIN_OF(at_ms, self->wall_ms)};
     draft->is_unstarted = run_target_of(&row_occurrence(row)->target) == RUN_ANY_NODE;
+    draft->is_catch_up = node_id_equal(&row->signer, &self->id) && hash_is_zero(&run->cause) &&
+                         run->due_ms <= self->wall_ms - MINUTE_MS;
     memcpy(draft->run.job, run->job, sizeof run->job);
     return inquiry;
 }

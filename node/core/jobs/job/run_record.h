@@ -30,6 +30,7 @@ struct run_record_draft {    // the detail of INQUIRY_RUN_RECORD, which runs/rec
     struct node_id *present; // the inquiry's list: the nodes that a task or a stored record names; sorted
     size_t present_count, present_capacity;
     bool is_unstarted; // this node has recorded that no node began the run
+    bool is_catch_up;  // this node has begun it late, so others may have run and pruned their tasks
 };
 
 // Has the tasks that are still absent listed as dropped (lost_requests.h). Call when the run's event has

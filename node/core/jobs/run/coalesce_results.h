@@ -30,7 +30,7 @@ enum {
     // claim, and their results are merged.
     COALESCE_PERIOD_MS = 10 * 1000,
     // For a high-frequency trigger, one claim record covers all due times within this span.
-    COALESCE_BLOCK_MS = 10 * 1000,
+    COALESCE_BLOCK_MS = LEDGER_SPAN_MS,
     COALESCE_RESULTS_MAX = BOUND(4096, 2), // buffer limit across all jobs; reaching it flushes everything
     COALESCE_SKIP_COUNT_MAX = BOUND(512, 2),
 };

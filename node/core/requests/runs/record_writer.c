@@ -9,6 +9,7 @@
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/replication/catch_up_turns.h"
+#include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/core/requests/runs/run_tally.h"
@@ -49,7 +50,8 @@ static struct node_id *find_absent(const struct ingest *ingest, const struct run
     *ret_count = 0;
     for (size_t i = 0; i < count; i++)
         if (!sorted_find(SORTED(draft->present, draft->present_count, sorted_by_node), &nodes[i], &at) &&
-            !may_pace(ingest, &draft->run, &nodes[i]))
+            !may_pace(ingest, &draft->run, &nodes[i]) &&
+            (!draft->is_catch_up || fleet_is_offline(ingest->fleet, &nodes[i])))
             nodes[(*ret_count)++] = nodes[i];
     return nodes;
 }
@@ -68,7 +70,7 @@ static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry
     while (!draft->is_unstarted && turn < rank.count && !node_id_equal(&rank.nodes[turn], &ingest->self->id))
         turn++;
     turn += !fleet_is_offline(ingest->fleet, &absent[0]);
-    query->reach = QUERY_LOCAL;
+    query->reach = draft->is_catch_up ? QUERY_REPLICAS : QUERY_LOCAL;
     return ingest->self->now_ms < inquiry->woken_ms + turn * TURN_MS || catch_up_is_running(ingest->ledger)
                ? INQUIRY_WAIT
                : INQUIRY_ASK;
@@ -79,7 +81,9 @@ static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inqui
     const struct run_record_draft *draft = inquiry->detail;
     size_t count;
     AUTO_FREE struct node_id *absent = find_absent(ingest, draft, &count);
-    if (!count || history_time_ms(&draft->run) <= answer->history_end.deleted_ms) // its tasks may be pruned
+    const int64_t kept_ms = draft->is_catch_up ? jobs_retention(ingest->jobs, draft->run.job).since_ms : 0;
+    if (!count || history_time_ms(&draft->run) <=
+                      MAX_OF(answer->history_end.deleted_ms, kept_ms)) // its tasks may be pruned
         return INQUIRY_SETTLED;
     const struct job *job = jobs_find(ingest->jobs, draft->run.job);
     struct ledger_result record = {
@@ -95,6 +99,7 @@ static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inqui
         .generation = ingest->self->generation,
         .definition = job->spec.definition_id,
         .is_summary = true,
+        .span_ms = (uint32_t)MIN_OF(draft->run.last_due_ms - draft->run.key.due_ms, LEDGER_SPAN_MS - 1),
         .deadline_ms = MIN_OF(tally_deadline_ms(ingest, &draft->run), LIMIT_WALL_MS_MAX),
         .is_paced = !draft->is_unstarted && tally_is_paced(ingest, &draft->run)};
     for (size_t first = 0; first < count; first += LEDGER_ABSENT_COUNT_MAX) {

@@ -11,6 +11,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_record.h"
@@ -133,9 +134,11 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
                                MIN_OF(event ? event->expires_ms : separate.deadline_ms, closed_ms),
                                trigger->throttle_ms || trigger->quiet_ms ? ON_ALL_UNLESS_PACED
                                                                          : ON_ALL_NODES};
+    const int64_t window_ms =
+        trigger->kind == DEFINITION_AFTER ? completions_window_ms(ingest->jobs, job) : DEFAULT_WINDOW_MS;
     // A job that waits for a failure starts only on the nodes where that happened.
     return (struct firing){
-        at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
+        at_ms, MIN_OF(at_ms + window_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
         trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK ? ON_ALL_NODES
                                                                                            : ON_ONE_NODE};
 }

@@ -72,11 +72,13 @@ static void claim_block(struct schedule *schedule, struct job *job, struct trigg
 }
 
 // Returns how many due times, starting at `first_ms`, can share one claim record. They must be evenly spaced.
-static uint32_t block_count(const struct trigger_state *state, int64_t first_ms)
+static uint32_t block_count(const struct job *job, const struct trigger_state *state, int64_t first_ms)
 {
     if (!state->block_step_ms)
         return 1;
     int64_t last_ms = first_ms, until_ms = first_ms + COALESCE_BLOCK_MS - 1, start_ms;
+    if (job->spec.is_per_node) // the blocks of all nodes end together, so that one run record covers them
+        until_ms -= first_ms % LEDGER_SPAN_MS;
     if (due_next_blackout(state->compiled, first_ms, &start_ms))
         until_ms = MIN_OF(until_ms, start_ms - 1);
     uint64_t more =
@@ -153,7 +155,7 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
         if (!due_next(state->compiled, state->cursor.decided_ms, &due_ms) ||
             schedule_claim_time_ms(schedule, job, state) > schedule->self->wall_ms)
             return;
-        uint32_t count = count_unclaimed(schedule, job, state, due_ms, block_count(state, due_ms));
+        uint32_t count = count_unclaimed(schedule, job, state, due_ms, block_count(job, state, due_ms));
         if (!count) { // already claimed
             const struct attempts_key key = schedule_key(schedule, job, state, due_ms);
             cursor_advance(state, due_ms);

@@ -34,6 +34,76 @@ static void frequent_job_keeps_a_relabelled_node(void **state)
     scenario_end(sim);
 }
 
+// Counts the runs of `work` with this status in a listing.
+static size_t count_runs(struct sim *sim, enum ledger_status status, bool is_failed_only)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = WORK[0], .limit = 100, .failed = is_failed_only};
+    struct sim_answer *answer = sim_client_request(sim, sim->nodes[0], &request);
+    size_t count = 0;
+    for (size_t i = 0; i < answer->count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct control_reply reply = {0};
+        sim_answer_get(answer, i, &arena, &reply);
+        count += reply.kind == CONTROL_REPLY_RUN && !reply.is.run.is_task && reply.is.run.status == status;
+    }
+    sim_answer_free(answer);
+    return count;
+}
+
+static void frequent_runs_stay_missed_without_the_spread(void **state)
+{
+    (void)state;
+    struct sim_job job = {.name = "work",
+                          .every_ms = SECONDS(2),
+                          .spread = DEFINITION_SPREAD_ALL,
+                          .not_before_ms = scenario_time("2026-09-22 10:01:03"),
+                          .not_after_ms = scenario_time("2026-09-22 10:01:43")};
+    struct sim *sim = begin(3, &job);
+    sim_run(sim, (uint64_t)(job.not_before_ms - sim_node_wall_ms(sim->nodes[0])) + SECONDS(4));
+    sim_node_kill(sim->nodes[2]); // inside its first block
+    sim_run(sim, MINUTES(1));
+    job.spread = DEFINITION_SPREAD_ONE;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(20));
+    assert_in_range(count_runs(sim, LEDGER_OK, false), 0, 2);
+    assert_in_range(count_runs(sim, LEDGER_MISSED, false), 17, 20);
+    assert_in_range(count_runs(sim, LEDGER_MISSED, true), 17, 20);
+    scenario_end(sim);
+}
+
+static void catch_up_of_one_node_keeps_the_others(void **state)
+{
+    (void)state;
+    struct sim_job job = {.name = "work", .every_ms = MINUTES(30), .spread = DEFINITION_SPREAD_ALL};
+    struct sim *sim = begin(3, &job);
+    for (size_t i = 0; i < 3; i++)
+        sim_node_kill(sim->nodes[i]);
+    sim_run(sim, MINUTES(33));
+    sim_node_start(sim->nodes[0]);
+    sim_run(sim, MINUTES(5));
+    job.spread = DEFINITION_SPREAD_ONE;
+    scenario_define(sim->nodes[0], &job);
+    assert_one_run(sim, LEDGER_MISSED, 3);
+    scenario_end(sim);
+}
+
+static void throttled_run_is_never_ok_without_a_node(void **state)
+{
+    (void)state;
+    struct definition_trigger throttled = ON_GO;
+    struct sim_job job = EVERYWHERE;
+    throttled.throttle_ms = SECONDS(5);
+    job.waits = &throttled;
+    struct sim *sim = begin_without_n3(3, &job);
+    emit(sim, "go", MINUTES(1));
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(count_runs(sim, LEDGER_OK, false), 0);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(count_runs(sim, LEDGER_MISSED, true), 1);
+    scenario_end(sim);
+}
+
 static void rollout_keeps_a_relabelled_node(void **state)
 {
     (void)state;
@@ -79,6 +149,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frequent_job_keeps_a_relabelled_node),
+        cmocka_unit_test(frequent_runs_stay_missed_without_the_spread),
+        cmocka_unit_test(catch_up_of_one_node_keeps_the_others),
+        cmocka_unit_test(throttled_run_is_never_ok_without_a_node),
         cmocka_unit_test(rollout_keeps_a_relabelled_node),
         cmocka_unit_test(run_stays_closed_when_its_job_becomes_a_rollout),
         cmocka_unit_test(backfill_keeps_its_nodes),
