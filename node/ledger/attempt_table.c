@@ -1,5 +1,6 @@
 #include "node/ledger/attempt_table.h"
 
+#include "node/ledger/chain_key.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/finished_causes.h"
@@ -269,11 +270,16 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
     const struct ledger_occurrence *first = &skip->occurrence;
     const struct attempts_key one = attempts_key_of(first, first->due_ms);
     assert(skip->last_due_ms >= first->due_ms);
-    const bool is_provisional = attempts_is_provisional(skip->reason);
-    if (is_provisional && attempts_is_known(table, &one))
+    const bool is_provisional = attempts_is_provisional(skip->reason) && !chain_key_is_unreached(skip);
+    const struct attempts_row *known = attempts_find(table, &one);
+    if (is_provisional &&
+        (attempts_is_handled(table, &one) || (known && known->root.pass.at_ms >= skip->root.pass.at_ms)))
         return;
-    if (run_kind_of(first) != RUN_CALENDAR)
-        find_or_add(table, first, first->due_ms)->is_provisional = is_provisional;
+    if (run_kind_of(first) != RUN_CALENDAR) {
+        struct attempts_row *row = find_or_add(table, first, first->due_ms);
+        row->is_provisional = is_provisional;
+        ledger_pass_merge(&row->root.pass, skip->root.pass);
+    }
     const struct attempts_key last = attempts_key_of(first, skip->last_due_ms);
     size_t at;
     for ((void)find(table, &one, &at); at < table->count && compare(&table->items[at], &last) <= 0; at++) {

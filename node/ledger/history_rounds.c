@@ -64,6 +64,7 @@ static void move_attempts(struct history_item *winner, struct history_item *lose
 static void absorb(struct history_item *winner, struct history_item *loser)
 {
     note_later(winner, loser);
+    ledger_pass_merge(&winner->root.pass, loser->root.pass);
     winner->order_ms = MAX_OF(winner->order_ms, loser->order_ms);
     move_attempts(winner, loser);
 }

@@ -1,6 +1,7 @@
 #include "node/ledger/history_rows.h"
 
 #include "node/core/event.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
@@ -28,6 +29,7 @@ void history_deinit(struct history *history)
     for (size_t i = 0; i < history->record_count; i++)
         free(history->records[i].nodes);
     free(history->records);
+    free(history->steps);
     hash_index_deinit(&history->record_index);
     for (size_t i = 0; i < history->count; i++) {
         history_drop_attempts(&history->items[i]);
@@ -161,12 +163,32 @@ static int64_t earlier_ms(int64_t at_ms, int64_t other_ms) // 0 stands for no ti
     return at_ms && other_ms ? MIN_OF(at_ms, other_ms) : MAX_OF(at_ms, other_ms);
 }
 
+static void merge_root(struct history_item *due, const struct ledger_root *root)
+{
+    struct ledger_pass pass = due->root.pass;
+    ledger_pass_merge(&pass, root->pass);
+    if (ledger_root_is_zero(&due->root))
+        due->root = *root;
+    due->root.pass = pass;
+}
+
+static void merge_steps(struct history *history, const struct ledger_claim *claim)
+{
+    const uint64_t first = (uint64_t)chain_key_step(claim->occurrence.job) << 32;
+    for (struct reader reader = reader_of(claim->steps);
+         reader.rest.size >= 4 && history->step_count < 4 * LEDGER_STEP_COUNT_MAX;) {
+        const uint64_t step = first | reader_u32(&reader);
+        size_t at;
+        if (!sorted_find(SORTED(history->steps, history->step_count, sorted_by_uint64), &step, &at))
+            *SORTED_INSERT(history->steps, history->step_count, history->step_capacity, at) = step;
+    }
+}
+
 static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
 {
     const struct ledger_skip *skip = &row->is.skip;
     struct history_item *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
-    if (ledger_root_is_zero(&due->root))
-        due->root = skip->root;
+    merge_root(due, &skip->root);
     due->triggered_ms = earlier_ms(due->triggered_ms, skip->triggered_ms);
     due->order_ms = MAX_OF(due->order_ms, row_skip_order_ms(skip));
     if (!attempts_is_provisional(skip->reason))
@@ -239,14 +261,15 @@ void history_row(struct history *history, const struct event_row *row, const str
     struct row_run named;
     if (row_is_run_record(row))
         merge_record(history, &row->is.result);
+    if (history->wants_steps && row->kind == EVENT_ROW_CLAIM)
+        merge_steps(history, &row->is.claim);
     if (row_is_summary(row)) // the history shows the tasks themselves, which may be more recent
         return;
     for (uint32_t i = 0; row_run(row, i, &named); i++) {
         struct history_item *due = due_of(history, row_occurrence(row), named.due_ms, 1);
         struct history_run *run = run_of(due, &named);
         drop_provisional(due);
-        if (ledger_root_is_zero(&due->root))
-            due->root = row->kind == EVENT_ROW_CLAIM ? row->is.claim.root : row->is.result.root;
+        merge_root(due, row->kind == EVENT_ROW_CLAIM ? &row->is.claim.root : &row->is.result.root);
         if (row->kind == EVENT_ROW_CLAIM) {
             due->triggered_ms = earlier_ms(due->triggered_ms, row->is.claim.triggered_ms);
             apply_claim(run, row, holder);

@@ -93,6 +93,11 @@ struct history {
     struct history_record *records; // owned
     size_t record_count, record_capacity;
     struct hash_index record_index; // from the run's attempts_key_hash() to position + 1
+    // If wanted, the `steps` of all claims, each under its first job's chain_key_step() in the high half;
+    // owned, sorted
+    bool wants_steps;
+    uint64_t *steps;
+    size_t step_count, step_capacity;
 };
 
 void history_deinit(struct history *history);

@@ -45,7 +45,8 @@
 // enum control_request_kind says which fields each request uses.
 #define CONTROL_REQUEST_FIELDS(FIELD) \
     FIELD(1200, BOOL, omits_later_rounds, NULL) /* than the one that has `run`, or than `at_ms` */ \
-    FIELD(1, RANGE, kind, NULL, enum control_request_kind, CONTROL_STATUS, CONTROL_AUDIT) \
+    FIELD(1, RANGE, kind, NULL, enum control_request_kind, CONTROL_STATUS, CONTROL_CHAIN) \
+    FIELD(1300, ROOT, root, NULL, 1301) /* CONTROL_CHAIN */ \
     FIELD(2, JOB, job, NULL) \
     FIELD(3, TEXT, run, NULL) /* a run id or a prefix of one, in hexadecimal, or "" */ \
     FIELD(4, BLOBS, records, NULL, record_count, CONTROL_RECORD_COUNT_MAX, LIMIT_RECORD_SIZE_MAX) \
@@ -337,6 +338,11 @@
     FIELD(1202, BOOL, has_due_time, NULL) \
     FIELD(1203, ID, root_request, NULL, hash) \
     FIELD(1190, TIME, order_ms, NULL) \
+    FIELD(1300, BOOL, is_repeat, NULL) /* as in struct ledger_pass */ \
+    /* For CONTROL_CHAIN. A clean-up runs also after a failure or a cancellation. */ \
+    FIELD(1301, RANGE, step, NULL, enum control_step, 0, CONTROL_STEP_OUTSIDE) \
+    FIELD(1302, BOOL, is_clean_up, NULL) \
+    FIELD(1303, TEXTS, after, NULL, after_count, CONTROL_NAME_COUNT_MAX, NAME_JOB_SIZE) /* its inputs */ \
     FIELD(24, PART, usage, NULL, ledger_usage, Usage) \
     FIELD(800, CONTENT, files, "files_bytes", 801) /* what the run has collected */ \
     FIELD(802, CONTENT, task_index, NULL, 803) /* lists what its tasks have collected */ \

@@ -285,6 +285,7 @@ struct ledger_root control_run_next_round(const struct control_run *run)
 {
     struct ledger_root root = run->root;
     root.request = run->root_request;
+    root.pass.is_repeat = run->is_repeat;
     root.round = (struct ledger_round){.schedule_version = run->schedule_version,
                                        .cause = run->cause,
                                        .time_ms = run->due_ms,
@@ -326,6 +327,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_QUEUE:
     case CONTROL_METRICS:
     case CONTROL_COUNTS:
+    case CONTROL_CHAIN:
     case CONTROL_BATCHES:
     case CONTROL_PREFLIGHT:
     case CONTROL_WATCH:

@@ -150,6 +150,20 @@ enum control_request_kind {
     // With `arrivals`, and ids of authority entries in `records[0]`: one LOG with the Unix time in ms at
     // which each was stored, as u64, or 0. 1.1.0 sends no LOG.
     CONTROL_AUDIT,
+    // Since 1.2. Sends a reply.run for the chain run in which `job` has a run with `root`, and then those of
+    // its steps, each after its inputs. Takes `follow`.
+    CONTROL_CHAIN,
+};
+
+enum control_step { // what a row of CONTROL_CHAIN stands for
+    CONTROL_STEP_NONE,
+    CONTROL_STEP_CHAIN,       // the first step's run, with the id, outcome, reason and end of the whole
+    CONTROL_STEP_RUN,         // a row of the step's history, without numbered tasks
+    CONTROL_STEP_NOT_REACHED, // no trigger has fired
+    CONTROL_STEP_WAITING,     // for an earlier step
+    CONTROL_STEP_DUE,         // for its own node
+    CONTROL_STEP_ABSENT,      // it has an outcome without a record: it was removed, or its history is deleted
+    CONTROL_STEP_OUTSIDE,     // it waits for a job that is not part of this chain run, and does not count
 };
 
 enum control_content_action {

@@ -383,6 +383,7 @@ struct message_query {
     int64_t since_ms, until_ms;
     uint64_t known_digest;         // since 1.1
     struct run_filter filter;      // since 1.1; a node that does not know it sends records instead
+    struct chain_filter chain;     // since 1.2, in a CAUSE query whose `cause` is the chain's topic
     bool subscribes;               // since 1.2: the next change is to be reported by MESSAGE_CAUSE_CHANGED
     struct hash definition;        // in a PREFLIGHT query: record id of the job definition to check
     bool wants_jobs;               // in a METRICS query: also return the metrics of each job

@@ -101,20 +101,33 @@ static void history_query(struct wire *wire, struct message_query *query)
     wire_bool(wire, &query->failed);
     if (query->type == MESSAGE_QUERY_RUNS && !optional_filter(wire, query))
         return;
-    const bool has_target = wire->out ? query->subscribes || !node_id_is_zero(&query->target)
-                                      : wire->reader.rest.size >= NODE_ID_SIZE;
+    const bool has_options = query->subscribes || query->chain.tag;
+    const bool has_target =
+        wire->out ? has_options || !node_id_is_zero(&query->target) : wire->reader.rest.size >= NODE_ID_SIZE;
     if (query->type == MESSAGE_QUERY_DUE || query->type == MESSAGE_QUERY_CAUSE) {
         if (!has_target)
             return;
         WIRE_BYTES(wire, query->target.b);
     }
-    const struct bytes rest = wire->reader.rest; // a subscription follows all optional fields, even zero ones
+    const struct bytes rest = wire->reader.rest; // the options follow all optional fields, even zero ones
     const bool has_digest = query->type != MESSAGE_QUERY_RUNS; // whose filter has it
-    if (wire->out ? !query->subscribes : rest.size < 1 + 8U * has_digest || rest.data[0] != 1)
+    enum { SUBSCRIBES = 1, HAS_CHAIN = 2 };
+    uint8_t options = wire->out
+                          ? (uint8_t)(query->subscribes * SUBSCRIBES + (query->chain.tag != 0) * HAS_CHAIN)
+                      : rest.size ? rest.data[0]
+                                  : 0;
+    const size_t size = 1 + 8U * has_digest + (options & HAS_CHAIN ? 8U + HASH_SIZE : 0);
+    if (!options || options > SUBSCRIBES + HAS_CHAIN || (!wire->out && rest.size < size))
         return;
-    wire_bool(wire, &query->subscribes);
+    WIRE_NUMBER(wire, options, 1);
+    query->subscribes = options & SUBSCRIBES;
     if (has_digest)
         WIRE_NUMBER(wire, query->known_digest, 8);
+    if (!(options & HAS_CHAIN))
+        return;
+    WIRE_NUMBER(wire, query->chain.tag, 8);
+    WIRE_BYTES(wire, query->chain.steps.b);
+    wire_check(wire, query->chain.tag != 0);
 }
 
 static void counts_query(struct wire *wire, struct message_query *query)

@@ -20,6 +20,11 @@ enum run_filter_kind {
     RUN_FILTER_COUNT,
 };
 
+struct chain_filter { // the records of one chain run (node/ledger/chain_key.h)
+    int64_t tag;      // 0 if there is no filter
+    struct hash steps;
+};
+
 struct run_filter {
     enum run_filter_kind kind;
     struct node_id node;

@@ -104,6 +104,19 @@
     /* Overdue jobs */ \
     ROW(UPSTREAM_MISSING, OTHER, "it depends on {upstream:job}, which does not exist") \
     ROW(UPSTREAM_TASK_NOT_OK, OTHER, "not triggered: the outcome of {upstream:job} was {outcome}") \
+    ROW(STEP_BLOCKED, OTHER, "the chain did not reach this step") \
+    ROW(STEP_NOT_TAKEN, OTHER, "this branch was not taken") \
+    ROW(STEP_WAITS, OTHER, "it waits for {upstream:job}") \
+    ROW(STEP_DUE, OTHER, "it is due, but no run was seen|; `katydid why {job:job}` explains") \
+    ROW(STEP_REMOVED, OTHER, "it was removed from the chain") \
+    ROW(STEP_UNKNOWN, OTHER, "its outcome is unknown: no reachable node has it in its history") \
+    ROW(STEP_RUNS_ONCE, OTHER, \
+        "it has already run for this chain, with the earlier inputs|; `katydid retry {job:job} --again` repeats it") \
+    ROW(CHAIN_AT_STEP, OTHER, "at step[ {step:job}]") \
+    ROW(CHAIN_STEP_NOT_OK, OTHER, "the outcome of step[ {step:job}] was {outcome}") \
+    ROW(CHAIN_TOO_LONG, OTHER, "only its first {count:number} steps are followed, and those are ok") \
+    ROW(CHAIN_OLD_NODE, OTHER, "node {node} is older than 1.2, so steps after a failure or a retry may be missing") \
+    ROW(BUSY_CHAIN, BUSY, "busy: the previous chain run had not ended") \
     ROW(SUMMARY_DROPPED, OTHER, \
         "more than {limit:number} runs waited for their nodes' results, so the oldest may not have triggered " \
         "their downstream jobs; shorten --catch-up-within") \

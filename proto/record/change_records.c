@@ -219,6 +219,8 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_INSTANT(210, struct run_request, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct run_request, root.cause),
     CODEC_ID_OR_ZERO(510, struct run_request, root.request),
+    CODEC_ANY(1301, struct run_request, root.pass.is_repeat),
+    CODEC_ANY(1304, struct run_request, cancelled_chain),
     CODEC_PART_OR_NONE(513, struct run_request, root.round, &ledger_round_record),
     CODEC_TEXTS(212, struct run_request, context, context_count, RUN_REQUEST_CONTEXT_COUNT_MAX,
                 (LIMIT_UPSTREAM_COUNT_MAX + 1) * NAME_JOB_SIZE),

@@ -117,6 +117,9 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     // Ends the report of the requests that the job has dropped so far. It travels in the cancellation of a
     // run that does not exist, which older nodes pass on without acting.
     bool dismisses_drops;
+    // Cancels the job's part in the chain run with this tag (node/ledger/chain_key.h), in the passes so far.
+    // It travels likewise.
+    int64_t cancelled_chain;
 };
 
 #define RUN_REQUEST_NO_RUN ((struct run_id){{1}}) // what a request cancels that only dismisses drops

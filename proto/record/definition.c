@@ -283,6 +283,11 @@ bool definition_needs_kill_settings(const struct definition *definition)
            definition->kill_signal != DEFINITION_KILL_SIGNAL_TERM;
 }
 
+static bool is_serial_chain(const struct definition *definition)
+{
+    return definition->is_serial_chain;
+}
+
 static bool lists_trigger_ids(const struct definition *definition)
 {
     return definition->trigger_id_count;
@@ -296,6 +301,7 @@ static const struct {
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},
+                     {FEATURES_CHAINS, is_serial_chain},
                      {FEATURES_ENSURE, definition_is_ensured}};
 
 // Returns the bit of the feature's index in DERIVED_NEEDS, or 0.
@@ -450,6 +456,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXTS(803, struct definition, files.collect, files.collect_count, DEFINITION_PATH_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(804, struct definition, files.takes_upstream),
+    CODEC_ANY(1300, struct definition, is_serial_chain),
     CODEC_ID_OR_ZERO(805, struct definition, files.seal_key),
     CODEC_ANY(820, struct definition, is_upgrade),
 

@@ -271,6 +271,7 @@ struct definition {
     // files cannot express it. `needs` then lists FEATURES_BINARY_STDIN.
     struct bytes binary_input;
     struct definition_files files;
+    bool is_serial_chain; // the job counts as busy until the chain run that it has begun has ended
     // The command is the step of `katydid upgrade`. Its attachment is no archive, and is neither staged nor
     // prefetched.
     bool is_upgrade;

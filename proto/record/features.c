@@ -22,6 +22,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_AUDIT,
                                         FEATURES_STARTS,
                                         FEATURES_TOPICS,
+                                        FEATURES_CHAINS,
                                         FEATURES_TRIGGER_IDS,
                                         FEATURES_ROUNDS,
                                         FEATURES_KILL_SETTINGS,
@@ -119,6 +120,8 @@ const char *features_find_missing(const struct features *features, const struct 
         return FEATURES_ENSURE;
     if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
         return FEATURES_SEALED_FILES;
+    if (definition->is_serial_chain && !features_has(features, FEATURES_CHAINS))
+        return FEATURES_CHAINS;
     if (definition_needs_kill_settings(definition) && !features_has(features, FEATURES_KILL_SETTINGS))
         return FEATURES_KILL_SETTINGS;
     return definition_has_files(definition) && !features_has(features, FEATURES_FILES) ? FEATURES_FILES

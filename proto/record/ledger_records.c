@@ -49,7 +49,7 @@ int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch
 
 struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms)
 {
-    return due_ms ? (struct ledger_root){.time_ms = due_ms} : *stored;
+    return due_ms ? (struct ledger_root){.time_ms = due_ms, .pass = stored->pass} : *stored;
 }
 
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause)
@@ -63,6 +63,18 @@ uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct ha
     const struct hash hash = hasher_finish(&hasher);
     struct reader reader = reader_of(bytes_of(hash.b, sizeof hash.b));
     return reader_u64(&reader) | 1;
+}
+
+void ledger_pass_merge(struct ledger_pass *pass, struct ledger_pass other)
+{
+    pass->is_repeat = other.is_repeat |= pass->is_repeat;
+    if (other.at_ms > pass->at_ms)
+        *pass = other;
+}
+
+bool ledger_root_begins_with(const struct ledger_root *root, int64_t due_ms, const struct hash *cause)
+{
+    return due_ms || hash_equal(&root->cause, cause);
 }
 
 bool ledger_root_is_zero(const struct ledger_root *root)
@@ -291,6 +303,10 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_claim, root.request),
     CODEC_ANY(511, struct ledger_claim, root.lineage),
+    CODEC_INSTANT(1300, struct ledger_claim, root.pass.at_ms),
+    CODEC_ANY(1301, struct ledger_claim, root.pass.is_repeat),
+    CODEC_ANY(1302, struct ledger_claim, root.pass.is_partial),
+    CODEC_BYTES(1303, struct ledger_claim, steps, 4 * LEDGER_STEP_COUNT_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_claim, root.round, &ledger_round_record),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
@@ -390,6 +406,9 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
     CODEC_ANY(511, struct ledger_result, root.lineage),
+    CODEC_INSTANT(1300, struct ledger_result, root.pass.at_ms),
+    CODEC_ANY(1301, struct ledger_result, root.pass.is_repeat),
+    CODEC_ANY(1302, struct ledger_result, root.pass.is_partial),
     CODEC_PART_OR_NONE(513, struct ledger_result, root.round, &ledger_round_record),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
@@ -433,6 +452,9 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_skip, root.request),
     CODEC_ANY(511, struct ledger_skip, root.lineage),
+    CODEC_INSTANT(1300, struct ledger_skip, root.pass.at_ms),
+    CODEC_ANY(1301, struct ledger_skip, root.pass.is_repeat),
+    CODEC_ANY(1302, struct ledger_skip, root.pass.is_partial),
     CODEC_PART_OR_NONE(513, struct ledger_skip, root.round, &ledger_round_record),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };

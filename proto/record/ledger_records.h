@@ -76,6 +76,14 @@ extern const struct codec_record ledger_round_record;
 struct ledger_occurrence ledger_round_run(const struct ledger_round *round,
                                           const struct ledger_occurrence *own);
 
+// The latest retry or backfill from which a run descends. Steps that take any outcome run once in each pass.
+struct ledger_pass {
+    int64_t at_ms;   // Unix time of its request; 0 in the first pass
+    bool is_repeat;  // a step that had succeeded was run again, so the results after it are out of date
+    bool is_partial; // it was for some nodes, and only jobs on every node have followed since
+};
+void ledger_pass_merge(struct ledger_pass *pass, struct ledger_pass other); // the later one wins
+
 // The run that began a chain of dependent runs. Every run of the chain carries the same root, by which a job
 // with several upstream jobs pairs their results (node/core/jobs/causes/upstream_fan_in.h).
 struct ledger_root {
@@ -90,6 +98,7 @@ struct ledger_root {
     // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.
     uint64_t lineage;
     struct ledger_round round; // of this run alone; it is not passed downstream
+    struct ledger_pass pass;
 };
 // Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
 // is its own root, which is not stored.
@@ -97,6 +106,8 @@ struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_
 // Returns the lineage that a run of `job` passes downstream; never 0. It extends the run's own `lineage`, or
 // begins with its `cause` if that is 0.
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause);
+// Returns true if the run with this due time and cause is the one that began its chain.
+bool ledger_root_begins_with(const struct ledger_root *root, int64_t due_ms, const struct hash *cause);
 bool ledger_root_is_zero(const struct ledger_root *root);
 bool ledger_root_is_calendar(const struct ledger_root *root); // the chain began with a due time; or zero
 bool ledger_root_is_targeted(const struct ledger_root *root); // a run request limits it to some nodes
@@ -131,6 +142,8 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     uint8_t member_change[LEDGER_MEMBER_CHANGE_SIZE];
     // In place of that of the outcome, if workers that depend on the job get the outcome
     struct bytes cause_record;
+    // If the run begins a chain: its steps at this time, each a u32 from chain_key_step()
+    struct bytes steps;
 };
 
 struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
@@ -271,6 +284,7 @@ struct hash ledger_segment_hash(const struct ledger_segment *segment);
 
 enum {
     LEDGER_ABSENT_COUNT_MAX = 256, // nodes in one page of a run record
+    LEDGER_STEP_COUNT_MAX = 1024,  // of a chain run
     LEDGER_SPAN_MS = 10 * 1000,    // the runs of a frequent job share a record between two multiples of this
 };
 

@@ -104,6 +104,17 @@ static void describe_usage(struct object out, const struct control_run *run)
     describe_error(out, "end_error_ms", run->ended_ms, usage->predicted_end_ms);
 }
 
+static void describe_step(struct object out, const struct control_run *run)
+{
+    static const char *const STEPS[] = {"chain", "run", "not_reached", "waiting", "due", "absent", "outside"};
+    const char *after[CONTROL_NAME_COUNT_MAX] = {0};
+    for (size_t i = 0; i < run->after_count; i++)
+        after[i] = name_short_job(run->after[i]);
+    object_enum(out, "step", OBJECT_WORDS(STEPS), run->step - CONTROL_STEP_CHAIN);
+    object_bool(out, "clean_up", run->is_clean_up);
+    object_texts(out, "after", after, run->after_count);
+}
+
 static void describe_run(struct object out, const void *item)
 {
     const struct control_run *it = item;
@@ -124,6 +135,8 @@ static void describe_run(struct object out, const void *item)
     describe_usage(out, it);
     object_count_if(out, "shard", it->task_number, it->task_number - 1);
     object_placeholder(out, "tasks", "run");
+    if (object_has(out, it->step != CONTROL_STEP_NONE))
+        describe_step(out, it);
 }
 
 static void describe_log(struct object out, const void *item)

@@ -5,6 +5,7 @@
 
 #include "node/io/store/audit_table.h"
 #include "node/io/store/backlog_table.h"
+#include "node/io/store/chain_lookup.h"
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/delivery_table.h"
@@ -631,8 +632,9 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_EVENT_LOG:
         return answer_event_log(set, query, ret_more);
     case EFFECT_QUERY_CAUSE: {
-        const int outcome =
-            node_id_is_zero(&query->target) ? answer_cause(set, query) : answer_task(set, query);
+        const int outcome = query->chain.tag                  ? chain_lookup_gather(set, &query->chain)
+                            : node_id_is_zero(&query->target) ? answer_cause(set, query)
+                                                              : answer_task(set, query);
         return outcome ? outcome : omit_known(set, query);
     }
     case EFFECT_QUERY_JOIN: {

@@ -15,6 +15,7 @@
 #include "node/io/store/series.h"
 #include "node/io/store/tombstone_table.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_kind.h"
@@ -126,8 +127,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
                    SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
                    SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)), SQL_NUMBER(item.status),
                    SQL_NUMBER(item.at_ms), SQL_NUMBER(run_seek_node_tag(&item.node)),
-                   SQL_NUMBER(item.root.time_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes),
-                   item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL,
+                   SQL_NUMBER(chain_key_tag(&item.root)), SQL_NUMBER(item.started_ms),
+                   SQL_NUMBER(item.output_bytes), item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL,
                    round->number ? SQL_NUMBER(round->schedule_version) : SQL_NULL,
                    round->number ? SQL_NUMBER(round->trigger) : SQL_NULL, SQL_HASH(round->cause)));
     const bool is_new = !outcome && sqlite3_changes(database->connection);

@@ -46,7 +46,7 @@ int32_t run_seek_node_tag(const struct node_id *node)
 static bool root_may_match(const struct run_filter *filter, sqlite3_stmt *row, const struct series *series)
 {
     const int64_t root_ms = sqlite3_column_int64(row, ROOT);
-    if (root_ms)
+    if (root_ms > 0)
         return filter->value <= root_ms && root_ms <= filter->last;
     if (run_kind_of(&series->first) == RUN_CALENDAR) // a due time is its own root
         return filter->value <= series->last_ms && series->first.due_ms <= filter->last;

@@ -95,6 +95,8 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 // True if the item is of a shard or of a task of a batch, whose target is zero but for the last four bytes.
 #define SCHEMA_IS_NUMBERED_TASK "(substr(target, 1, 8) IS zeroblob(8))"
 
+// As in the index item_chain. Of numbered items, only the pages of a run record are needed.
+#define SCHEMA_IS_OF_CHAIN "root <> 0 AND (NOT " SCHEMA_IS_NUMBERED_TASK " OR kind = 66 AND status IN (3, 4))"
 // True if the column `job` has the name of a transient job (proto/record/transient_job.h).
 #define SCHEMA_IS_TRANSIENT "substr(job, -19) GLOB '.????????.tmp[0-9][0-9][0-9][0-9][0-9][0-9]'"
 

@@ -301,11 +301,16 @@ static int verify_upstream_cause(struct check *check, const struct definition_tr
         if (window_compile(&check->definition, trigger, zone, &window, &error))
             return check_deny(check, REASON_TRIGGER_NOT_COMPUTABLE, error.text);
     }
-    const struct upstream_trigger source = {.downstream = check->occurrence.job,
-                                            .trigger = trigger,
-                                            .index = check->start->trigger,
-                                            .window = window};
+    struct upstream_trigger source = {.downstream = check->occurrence.job,
+                                      .trigger = trigger,
+                                      .index = check->start->trigger,
+                                      .window = window};
     bool is_satisfied = upstream_cause(&source, results, count, &cause);
+    if (is_satisfied && trigger->all && !window && !hash_equal(&cause, &check->start->cause_record)) {
+        for (size_t i = 0; i < count; i++) // a join runs again in a later pass
+            source.pass_ms = MAX_OF(source.pass_ms, results[i].root.pass.at_ms);
+        is_satisfied = upstream_cause(&source, results, count, &cause);
+    }
     check->upstream_root = upstream_key_of(&source, results).root;
     trigger_free(window);
     if (!is_satisfied)

@@ -256,6 +256,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
         .preemptible = job->preemptible,
         .demand = job->demand,
         .max_parallel = job->max_parallel,
+        .is_serial_chain = job->is_serial_chain,
         .group = job->group,
         .output_limit_bytes = job->output_limit_bytes,
         .keep_ms = job->keep_ms,
@@ -497,6 +498,14 @@ struct sim_record sim_job_change_tasks(struct sim *sim, const char *job, struct 
 struct sim_record sim_job_cancel(struct sim *sim, const char *job)
 {
     return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_CANCEL});
+}
+
+struct sim_record sim_job_cancel_step(struct sim *sim, const char *job, int64_t root_ms)
+{
+    return sign_request(sim, job,
+                        (struct run_request){.action = RUN_REQUEST_CANCEL,
+                                             .run = RUN_REQUEST_NO_RUN,
+                                             .cancelled_chain = root_ms});
 }
 
 struct sim_record sim_job_dismiss(struct sim *sim, const char *job)

@@ -75,6 +75,7 @@ struct sim_job {
     enum definition_preemptible preemptible;
     struct resources demand;
     uint32_t max_parallel, rate;
+    bool is_serial_chain;
     struct definition_group group;
 };
 
@@ -148,6 +149,7 @@ struct sim_record sim_job_emit_as(struct sim *sim, const struct sim_node *node, 
 struct sim_record sim_job_change_tasks(struct sim *sim, const char *name, struct task_change tasks,
                                        int64_t until_ms);
 struct sim_record sim_job_cancel(struct sim *sim, const char *name);
+struct sim_record sim_job_cancel_step(struct sim *sim, const char *name, int64_t root_ms);
 struct sim_record sim_job_dismiss(struct sim *sim, const char *name); // as `cancel --dropped`
 struct sim_record sim_job_retry(struct sim *sim, const char *name, const struct ledger_root *root);
 

@@ -390,9 +390,7 @@ static int wait_for_chain(bool is_chain, struct session *session, const struct r
     const int status = wait_for_result(session, id, document, &row);
     if (!is_chain || row.status == LEDGER_OPEN)
         return status;
-    json_t *steps = json_array();
-    json_object_set_new(document, "chain", steps);
-    const int rest = run_chain_follow(session, &row, request, steps);
+    const int rest = run_chain_follow(session, &row, request, document);
     return status == COMMAND_DONE ? rest : status;
 }
 

@@ -37,6 +37,23 @@ void inquiries_deinit(struct inquiries *inquiries)
         free_inquiry(tree_pop_any(&inquiries->all));
 }
 
+struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledger_root *root)
+{
+    struct ledger_occurrence subject = inquiry_about(job);
+    subject.due_ms = root->time_ms;
+    subject.cause = root->cause;
+    return subject;
+}
+
+bool inquiry_has_open_chain(const struct self *self, const char *job)
+{
+    for (const struct inquiry *inquiry = NULL; self->inquiries.queues[INQUIRY_CHAIN].count &&
+                                               (inquiry = inquiry_next(self, INQUIRY_CHAIN, job, inquiry));)
+        if (*(const bool *)inquiry->detail)
+            return true;
+    return false;
+}
+
 struct inquiry *inquiry_find(const struct self *self, enum inquiry_kind kind,
                              const struct ledger_occurrence *subject)
 {

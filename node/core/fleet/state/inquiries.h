@@ -25,6 +25,8 @@ enum inquiry_kind {
     INQUIRY_SUMMARY,        // has a run on every node ended, so that its downstream jobs can start?
     INQUIRY_SUMMARY_SEARCH, // which further runs of this job may lack their summary?
     INQUIRY_LATE_TASKS,     // have all tasks of a failed fan-out run succeeded after all?
+    INQUIRY_STEP,           // has everything before this step of a chain run ended?
+    INQUIRY_CHAIN,          // has this run of a serial chain ended? The detail is a bool, true until then.
     INQUIRY_KIND_COUNT,
 };
 
@@ -121,6 +123,9 @@ void inquiry_wake(struct self *self, struct inquiry *inquiry,
                   uint64_t delay_ms);                           // pursues it within `delay_ms`
 void inquiry_close(struct self *self, struct inquiry *inquiry); // for the reconciler; frees it
 struct ledger_occurrence inquiry_about(const char *job);        // returns the subject for a whole job
+struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledger_root *root);
+// Returns true while a chain run keeps its first job busy.
+bool inquiry_has_open_chain(const struct self *self, const char *job);
 struct inquiry *inquiry_find(const struct self *self, enum inquiry_kind kind,
                              const struct ledger_occurrence *subject);
 // Iterates over the job's inquiries of one kind. Pass NULL as `last` to start; returns NULL at the end.

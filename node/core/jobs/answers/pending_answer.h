@@ -232,9 +232,11 @@ struct answer {
     bool has_live_copy;             // see api_query_live_copy()
     bool has_later_runs;            // for a WHY request: the runs after `at_ms` were queried too
     int64_t since_ms;               // for a RUNS request: the start of the requested period, or 0
-    // For a RUNS request for failures: the last job whose runs were searched for offline nodes
+    // For a RUNS request for failures: the last job whose runs were searched for offline nodes. For CHAIN:
+    // its job.
     char searched[NAME_JOB_SIZE];
-    bool reaches_end; // the answer would have gone on past history_end
+    struct hash chain_steps; // for a CHAIN request: the filter of its first query, then zero
+    bool reaches_end;        // the answer would have gone on past history_end
     // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window. The
     // current page holds the runs after at_ms.
     struct history_page *page;
@@ -268,6 +270,7 @@ struct answer_stream {
 struct answer_summary {
     struct ledger_occurrence run;
     struct hash round; // the cause of the round that it ends
+    int64_t pass_ms;
 
     enum ledger_status status;
     struct content_ref files;

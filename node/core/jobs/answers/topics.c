@@ -1,10 +1,14 @@
 #include "node/core/jobs/answers/topics.h"
 
 #include "node/core/effect.h"
+#include "node/core/event.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/ledger/chain_key.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
+#include "proto/record/spread_settings.h"
 #include "proto/record/transient_job.h"
 
 #include <string.h>
@@ -139,8 +143,15 @@ void topics_job_changed(struct answers *answers, const char *job)
         notify(answers, topic_of_job(job));
 }
 
-void topics_run_changed(struct answers *answers, const struct ledger_occurrence *run)
+void topics_run_changed(struct answers *answers, const struct event_row *row)
 {
+    const struct ledger_occurrence *run = row_occurrence(row);
+    if (!run || !(answers->client_topics.count || answers->node_topics.count))
+        return;
+    const struct ledger_root root =
+        row->kind == EVENT_ROW_CLAIM ? ledger_root_of(&row->is.claim.root, run->due_ms) : row_root(row);
+    if (!spread_task_of(&run->target).number)
+        notify(answers, chain_key_topic(chain_key_tag(&root)));
     topics_job_changed(answers, run->job);
     if (!hash_is_zero(&run->cause))
         notify(answers, run->cause);

@@ -14,6 +14,7 @@
 struct answer;
 struct answers;
 struct effect_query;
+struct event_row;
 
 enum {
     TOPICS_LIFE_MS = 20 * 1000,
@@ -34,7 +35,7 @@ struct topics_list {
     size_t count, capacity;
 };
 
-// A topic is a cause, the output of a run, or a job. The chunks of a batch count as one job.
+// A topic is a cause, a chain run, the output of a run, or a job. The chunks of a batch count as one job.
 struct hash topics_of_query(const struct effect_query *query);
 void topics_subscribe_node(struct answers *answers, const struct node_id *node, struct hash topic);
 // Subscribes the request's client to `answer->topic`. If it has a subscription, the earlier end stands.
@@ -54,7 +55,7 @@ void topics_wake(struct answers *answers, const struct hash *topic, uint64_t del
 
 // These notify all subscribers. Their queries see every write that is queued in the same step.
 void topics_job_changed(struct answers *answers, const char *job);
-void topics_run_changed(struct answers *answers, const struct ledger_occurrence *run);
+void topics_run_changed(struct answers *answers, const struct event_row *row);
 void topics_output_changed(struct answers *answers, const struct run_id *run);
 
 // Replaces the feeds that `node` reads here by this node's own and those that `lease` names. Returns false if

@@ -3,11 +3,13 @@
 #include "node/core/jobs/causes/job_completions.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 
 #include <stdlib.h>
@@ -41,6 +43,52 @@ bool completions_is_followed(const struct job *downstream, const struct completi
     if (run_target_of(&item->occurrence.target) != RUN_ANY_NODE)
         return downstream->spec.is_per_node;
     return !downstream->spec.is_per_node || !item->had_own_task;
+}
+
+bool completions_is_step_after(const struct completions_downstream *downstream, const char *job)
+{
+    return downstream->is_step && completions_follows(downstream, job, true);
+}
+
+bool completions_has_next_step(const struct trigger_sources *sources, const char *job)
+{
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job)
+        if (completions_is_step_after(&sources->completions.downstreams[i], job))
+            return true;
+    return false;
+}
+
+bool completions_records_unreached(const struct trigger_sources *sources, const struct job *job)
+{
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (upstream_is_step(&definition->triggers[i]) &&
+            definition->triggers[i].outcome != DEFINITION_OUTCOME_NOT_OK)
+            return true;
+    return completions_has_next_step(sources, job->name);
+}
+
+bool completions_takes_all(const struct trigger_sources *sources,
+                           const struct completions_downstream *downstream, const char *job)
+{
+    return completions_is_step_after(downstream, job) &&
+           completions_records_unreached(sources, downstream->job);
+}
+
+bool completions_ends_step(const struct trigger_sources *sources, const struct event_row *row)
+{
+    const struct upstream_result result = upstream_result_of(row);
+    if (result.status == LEDGER_SKIPPED && !upstream_has_begun(&result) && !row_is_summary(row))
+        return false;
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, row_job(row))
+        if (completions_takes_all(sources, &sources->completions.downstreams[i], row_job(row)))
+            return true;
+    return false;
+}
+
+bool completions_joins_again(const struct job *job)
+{
+    return !job->spec.is_per_node && !job->spec.is_at_most_once;
 }
 
 static bool is_named(const struct definition *definition, const char *downstream, const char *job,
@@ -126,9 +174,17 @@ struct upstream_trigger completions_trigger(const struct trigger_sources *source
                                             uint16_t trigger)
 {
     const struct trigger_join *join = job->triggers[trigger].join;
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    const struct definition_trigger *own = trigger_by_number(definition, trigger);
+    const bool has_alternatives =
+        due_count_kind(definition, DEFINITION_AFTER) > 1 ||
+        (own->kind == DEFINITION_AFTER && !own->all && (own->job_count > 1 || strpbrk(own->jobs[0], "*?[")));
     return (struct upstream_trigger){job->name,
-                                     trigger_by_number(jobs_definition(sources->jobs, job), trigger), trigger,
-                                     join ? join->window : NULL, stamp_wall_ms(jobs_since(job, trigger))};
+                                     own,
+                                     trigger,
+                                     join ? join->window : NULL,
+                                     stamp_wall_ms(jobs_since(job, trigger)),
+                                     .has_alternatives = has_alternatives};
 }
 
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
@@ -160,6 +216,9 @@ struct ledger_root completions_derive_root(const struct upstream_trigger *of,
 {
     struct ledger_root root = upstream_key_of(of, &view->results[chosen[0]]).root;
     root.request = (struct hash){{0}};
+    for (size_t i = 1; !of->window && i < count; i++)
+        ledger_pass_merge(&root.pass, view->results[chosen[i]].root.pass);
+    root.pass.is_partial &= view->is_per_node;
     if (of->trigger->all) // a join has one run per key, whichever results completed it
         root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
     for (size_t i = 0; view->is_per_node && i < count; i++) {

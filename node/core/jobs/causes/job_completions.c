@@ -20,8 +20,7 @@
 #include <string.h>
 
 // How long upstream results are kept; the run that they trigger may be queued for a day
-#define KEEP_MS   (25 * 3600 * 1000LL)
-#define RECENT_MS (60 * 1000LL) // older results are not mentioned in the event log
+#define KEEP_MS (25 * 3600 * 1000LL)
 
 enum { PATTERNS_PER_SCORE = 4 }; // estimated pattern matches in the time of one owner-ranking hash
 
@@ -66,6 +65,7 @@ static struct completions_downstream make_downstream(struct job *job, const stru
                                                 .schedule_version = id.schedule_version,
                                                 .outcome = trigger->outcome,
                                                 .trigger = id.number,
+                                                .is_step = upstream_is_step(trigger),
                                                 .allows_workers = definition_allows_workers(definition)};
     downstream.has_rates = !trigger->all && (trigger->job_count > 1 || strpbrk(trigger->jobs[0], "*?[")) &&
                            definition_rate(definition, trigger) != DEFINITION_RATE_NONE;
@@ -196,9 +196,10 @@ bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_item *item)
 {
     const char *job = item->occurrence.job;
-    // A node that follows summaries needs an unsuccessful one too, to skip its task (dependency_trigger.c)
+    // A node that follows summaries needs an unsuccessful one too, to skip its task (dead_path.c)
     const bool may_skip = item->is_summary && downstream->job->spec.is_per_node;
     return is_wanted(downstream, job, completions_is_hook(sources, job), item->result.status) ||
+           completions_takes_all(sources, downstream, job) ||
            (may_skip && is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK));
 }
 
@@ -402,32 +403,6 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
         completions_wake(sources, store->downstreams[i].job->name);
 }
 
-// When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on
-// it. This covers only jobs that this node owns, that require success, and that refer to the upstream job by
-// name rather than by a pattern.
-static void log_not_triggered(struct trigger_sources *sources, const struct completions_item *fields)
-{
-    const char *upstream = fields->occurrence.job;
-    bool should_log = sources->self->is_ready &&
-                      fields->result.ended_ms > sources->self->wall_ms - RECENT_MS &&
-                      fields->result.status != LEDGER_OK && completions_is_final(sources, fields);
-    if (!should_log)
-        return;
-    NAME_INDEX_FOR_EACH (i, &sources->completions.index, upstream) {
-        const struct completions_downstream *downstream = &sources->completions.downstreams[i];
-        const char *pattern = (const char *)downstream->patterns.data;
-        const char *end = pattern + downstream->patterns.size;
-        bool is_named = false;
-        for (; pattern < end; pattern += strlen(pattern) + 1)
-            is_named |= strcmp(pattern, upstream) == 0;
-        if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
-            downstream->job->ownership.role == OWNER_STATE_OWNER &&
-            completions_is_followed(downstream->job, fields))
-            event_log_add(sources->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
-                          ledger_status_text(fields->result.status));
-    }
-}
-
 // Returns true if some job depends on `job`, with any outcome, and already did at wall time `at_ms`.
 static bool has_downstream(const struct trigger_sources *sources, const struct job *job, int64_t at_ms)
 {
@@ -440,10 +415,13 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
     return false;
 }
 
-// Returns true if the record only says that the task has not been triggered, or waits for the end of a drain.
+// Returns true if the record only says that the task's chain has not begun, or that it waits for the end of a
+// drain.
 static bool is_untriggered(const struct event_row *row)
 {
-    return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason);
+    return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason) &&
+           !reason_find(row->is.skip.reason, REASON_STEP_BLOCKED) &&
+           !reason_find(row->is.skip.reason, REASON_STEP_NOT_TAKEN);
 }
 
 // Returns true if other nodes may have started their tasks well before this one was skipped.
@@ -464,7 +442,7 @@ static bool follows_tasks(struct trigger_sources *sources, const struct completi
 }
 
 // Returns true if this node's task, or a summary, may have ended otherwise than the tasks of other nodes, and
-// a per-node job follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds
+// a per-node job follows it. That job's task is then closed (dead_path.c). A pause or blackout holds
 // on all nodes alike, unless it finds a task that lags behind the others.
 static bool may_leave_task_open(struct trigger_sources *sources, const struct event_row *row)
 {
@@ -536,11 +514,11 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
     fields.had_own_task = !is_task && had_own_task(sources, &fields);
     if (fields.is_summary && fields.result.status == LEDGER_OK) // any other outcome may still rise
         summaries_open(sources->self, fields.occurrence)->is_done = true;
-    log_not_triggered(sources, &fields);
     if (is_untriggered(row)) // no outcome, so that it fires no trigger
         fields.result.status = LEDGER_OPEN;
     if ((completions_is_awaited(sources, fields.occurrence.job, fields.result.status) ||
          was_awaited(sources, fields.occurrence.job, fields.result.status) ||
+         completions_ends_step(sources, row) ||
          (completions_is_per_node(&fields) && may_leave_task_open(sources, row))) &&
         !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);

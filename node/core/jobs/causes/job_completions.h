@@ -71,6 +71,7 @@ struct completions_downstream { // one `after` trigger of a downstream job
     enum definition_outcome outcome;
     uint16_t trigger; // index in the job's definition
     bool allows_workers;
+    bool is_step;           // upstream_is_step()
     bool has_rates;         // several upstream jobs each have their own rate limit
     struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
 };
@@ -131,6 +132,19 @@ bool completions_is_upstream(struct trigger_sources *sources, const char *job, b
 bool completions_may_reach_worker(struct trigger_sources *sources, const char *job);
 // Returns true if the trigger fires on some outcome of the job.
 bool completions_follows(const struct completions_downstream *downstream, const char *job, bool is_of_hook);
+// For the next five, the downstream list must be fresh. Steps are defined in chain_graph.h.
+bool completions_is_step_after(const struct completions_downstream *downstream, const char *job);
+bool completions_has_next_step(const struct trigger_sources *sources, const char *job);
+// Returns false for a last step that waits only for failures. It would get a skip record after each success.
+bool completions_records_unreached(const struct trigger_sources *sources, const struct job *job);
+// Returns true if the trigger needs every outcome of `job`: to run, or to record that its step was not
+// reached.
+bool completions_takes_all(const struct trigger_sources *sources,
+                           const struct completions_downstream *downstream, const char *job);
+// Returns true if some trigger needs this result or skip record in that way.
+bool completions_ends_step(const struct trigger_sources *sources, const struct event_row *row);
+// Returns true if the job's joins run again in a later pass of their chain.
+bool completions_joins_again(const struct job *job);
 // Returns true if the trigger waits for this result.
 bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream,

@@ -135,9 +135,12 @@ struct join *joins_update(struct trigger_sources *sources, const struct job *job
     completions_view_init_since(&view, sources, job, join->serial);
     const struct pass pass = {
         .sources = sources, .of = completions_trigger(sources, job, trigger), .join = join};
+    // After a repeat, the other parts may be out of date, which only requests/chains/step_inquiry.c can tell.
+    const bool waits_for_pass = !pass.of.window && completions_joins_again(job);
     for (size_t i = 0; i < view.count; i++)
         for (size_t k = 0; k < pass.of.trigger->job_count; k++)
-            if (upstream_fits(pass.of.trigger, view.results[i].status) &&
+            if (upstream_fires(&pass.of, &view.results[i]) &&
+                !(waits_for_pass && view.results[i].root.pass.is_repeat) &&
                 strcmp(pass.of.trigger->jobs[k], view.results[i].job) == 0)
                 add_result(&pass, view.items[i], k, job->spec.is_per_node);
     join->serial = sources->completions.serial;
@@ -310,6 +313,16 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
             (key->is_own || key->arrived_ms > sources->self->wall_ms - REVIEW_MS))
             close_key(&pass, key, outcome->status, outcome->reason);
     stored_joins_clear(sources, pass.join);
+}
+
+void joins_supersede(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
+                     const struct ledger_root *root)
+{
+    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
+    const struct hash cause = upstream_join_cause(&of, &(struct upstream_key){.root = *root});
+    struct join_key *key = stored_joins_find(joins_update(sources, job, trigger), &cause);
+    if (key)
+        set_state(sources, key, JOIN_DONE);
 }
 
 static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)

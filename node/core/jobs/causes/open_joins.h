@@ -46,6 +46,9 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
 void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigger,
                const struct ledger_skip *outcome);
 
+// Ends the wait for this root without a record, because a run in a later pass takes its place.
+void joins_supersede(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
+                     const struct ledger_root *root);
 bool joins_is_open(const struct join_key *key, const struct definition_trigger *trigger);
 // Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
 uint64_t joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);

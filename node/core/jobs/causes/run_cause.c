@@ -8,6 +8,7 @@
 #include "crdt/table_record.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/custom_events.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -62,6 +63,17 @@ int64_t cause_recorded_ms(const struct trigger_sources *sources, const struct at
     return !key->due_ms && triggered_ms < sources->self->wall_ms - CAUSE_PROMPT_MS ? triggered_ms : 0;
 }
 
+// Returns the pass that a retry or a backfill opens. An older node would not hand it on.
+static struct ledger_pass open_pass(const struct trigger_sources *sources, const struct job *job,
+                                    const struct table_run_request *row)
+{
+    if (!row || !(row->body.from_ms || run_request_is_retry(&row->body)) ||
+        chain_graph_find_old_node(sources->jobs))
+        return (struct ledger_pass){0};
+    return (struct ledger_pass){stamp_wall_ms(row->body.stamp), row->body.root.pass.is_repeat,
+                                job->spec.is_per_node && row->body.root.round.number};
+}
+
 static struct ledger_root derive_root(const struct trigger_sources *sources, const struct job *job,
                                       const struct attempts_key *key)
 {
@@ -72,6 +84,7 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
             root = row->body.root;
         else if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
+        root.pass = open_pass(sources, job, row);
         if (job->spec.is_per_node && !root.round.number && placement_find_request(sources->jobs, key))
             root.request = key->cause;
     } else if (run_version_trigger_kind(sources->jobs, job, key) == DEFINITION_AFTER) {
@@ -87,7 +100,10 @@ struct ledger_root cause_root(const struct trigger_sources *sources, const struc
                               const struct attempts_key *key)
 {
     if (key->due_ms)
-        return (struct ledger_root){0};
+        return (struct ledger_root){
+            .pass =
+                open_pass(sources, job,
+                          hash_is_zero(&key->cause) ? NULL : jobs_find_request(sources->jobs, &key->cause))};
     const struct attempts_key of_run = attempts_parent_of(key);
     const struct attempts_row *row = attempts_find(&job->attempts, key);
     if (!row || ledger_root_is_zero(&row->root))

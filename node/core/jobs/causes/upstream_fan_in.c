@@ -16,18 +16,91 @@ static bool is_wildcard(const char *pattern)
     return name[0] && name[strspn(name, "*")] == 0;
 }
 
+enum upstream_end upstream_end_of(enum ledger_status status, const char *reason, bool is_first)
+{
+    if (!ledger_status_is(status, LEDGER_IS_NOT_RUN))
+        return UPSTREAM_RAN;
+    switch (reason_code(reason)) {
+    case REASON_UPSTREAM_TASK_NOT_OK:
+        return reason_find(reason, REASON_STEP_BLOCKED)     ? UPSTREAM_BLOCKED
+               : reason_find(reason, REASON_STEP_NOT_TAKEN) ? UPSTREAM_NOT_TAKEN
+                                                            : UPSTREAM_NO_OUTCOME;
+    case REASON_JOIN_GIVEN_UP: // weeks after its chain run
+    case REASON_JOIN_FORGOTTEN:
+        return UPSTREAM_UNBEGUN;
+    default:
+        return !is_first                                   ? UPSTREAM_RAN
+               : reason_class(reason) == REASON_CLASS_BUSY ? UPSTREAM_BUSY
+                                                           : UPSTREAM_UNBEGUN;
+    }
+}
+
+bool upstream_has_begun(const struct upstream_result *result)
+{
+    return result->status != LEDGER_OPEN && result->end < UPSTREAM_UNBEGUN;
+}
+
+bool upstream_is_unreached(const struct upstream_result *result)
+{
+    return result->end == UPSTREAM_BLOCKED || result->end == UPSTREAM_NOT_TAKEN ||
+           result->end == UPSTREAM_NO_OUTCOME;
+}
+
+enum upstream_end upstream_end_after(const struct upstream_result *input)
+{
+    if (!upstream_has_begun(input))
+        return UPSTREAM_NO_OUTCOME;
+    return input->status == LEDGER_OK || input->end == UPSTREAM_NOT_TAKEN ? UPSTREAM_NOT_TAKEN
+                                                                          : UPSTREAM_BLOCKED;
+}
+
+// Version 1.1 knows the first clause, and takes the record for no outcome.
+struct reason upstream_explain_unreached(const struct upstream_result *input)
+{
+    struct reason reason = reason_make(REASON_UPSTREAM_TASK_NOT_OK, input->job,
+                                       ledger_status_text(input->status ? input->status : LEDGER_SKIPPED));
+    if (upstream_has_begun(input))
+        reason_append(&reason, upstream_end_after(input) == UPSTREAM_BLOCKED ? REASON_CONST(STEP_BLOCKED)
+                                                                             : REASON_CONST(STEP_NOT_TAKEN));
+    return reason;
+}
+
+bool upstream_is_step(const struct definition_trigger *trigger)
+{
+    return trigger->kind == DEFINITION_AFTER && !window_is_set(trigger);
+}
+
+static struct hash in_pass(struct hash id, int64_t pass_ms)
+{
+    struct hasher hasher;
+    if (!pass_ms)
+        return id;
+    hasher_start(&hasher, "katydid-pass-1");
+    hasher_add(&hasher, id.b, sizeof id.b);
+    hasher_add_u64(&hasher, (uint64_t)pass_ms);
+    return hasher_finish(&hasher);
+}
+
 struct upstream_result upstream_result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *own = row_occurrence(row), run = ledger_round_run(row_round(row), own);
     const struct ledger_root root = row_root(row);
     const bool is_per_node = row_is_summary(row) || run_target_of(&own->target) != RUN_ANY_NODE;
     const struct occurrence_id id = occurrence_id_as_upstream(&run, &root, is_per_node);
-    return (struct upstream_result){.occurrence = id,
-                                    .round = row_round(row)->number ? occurrence_id_of_run(own) : id,
-                                    .due_ms = run.due_ms,
-                                    .root = root,
-                                    .status = row_status(row),
-                                    .ended_ms = row_written_ms(row)};
+    // A task that was not reached, and runs after the retry of an earlier step, keeps its occurrence.
+    const struct occurrence_id again = {in_pass(id.hash, root.pass.is_partial ? root.pass.at_ms : 0)};
+    const bool is_result = row->kind == EVENT_ROW_RESULT;
+    const bool is_first =
+        ledger_root_begins_with(&root, own->due_ms, &own->cause) && !(is_result && row->is.result.started_ms);
+    return (struct upstream_result){
+        .occurrence = id,
+        .round = row_round(row)->number ? occurrence_id_of_run(own) : again,
+        .due_ms = run.due_ms,
+        .root = root,
+        .status = row_status(row),
+        .end = upstream_end_of(row_status(row), is_result ? row->is.result.reason : row->is.skip.reason,
+                               is_first),
+        .ended_ms = row_written_ms(row)};
 }
 
 struct hash upstream_single_cause(enum definition_outcome outcome, const struct upstream_result *result)
@@ -68,6 +141,19 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
            (status == LEDGER_OK) == (trigger->outcome == DEFINITION_OUTCOME_OK);
 }
 
+bool upstream_fires(const struct upstream_trigger *of, const struct upstream_result *result)
+{
+    if (!upstream_fits(of->trigger, result->status) || result->end == UPSTREAM_NO_OUTCOME)
+        return false;
+    if (result->end == UPSTREAM_RAN || result->end == UPSTREAM_UNBEGUN)
+        return true;
+    const bool is_step = upstream_is_named(of->trigger, of->downstream, result->job, true);
+    if (result->end == UPSTREAM_BUSY)
+        return !is_step;
+    return is_step && (of->trigger->outcome == DEFINITION_OUTCOME_ANY ||
+                       (result->end == UPSTREAM_BLOCKED && !of->has_alternatives));
+}
+
 struct hash upstream_join_settings(const struct definition *definition, size_t trigger)
 {
     return definition_schedule(&(struct definition){.triggers = trigger_by_number(definition, trigger),
@@ -105,7 +191,7 @@ struct hash upstream_join_cause(const struct upstream_trigger *of, const struct 
     hasher_add_u64(&hasher, of->index);
     hasher_add_u64(&hasher, (uint64_t)key->root.time_ms);
     hasher_add(&hasher, key->root.cause.b, sizeof key->root.cause.b);
-    return hasher_finish(&hasher);
+    return in_pass(hasher_finish(&hasher), of->pass_ms);
 }
 
 // Compares results in a total order, so that all nodes agree on which one is the latest.
@@ -121,7 +207,8 @@ static bool is_later(const struct upstream_result *a, const struct upstream_resu
 static bool meets(const struct upstream_trigger *of, size_t upstream, const struct upstream_key *key,
                   const struct upstream_result *result)
 {
-    return upstream_has_key(result, key) && upstream_fits(of->trigger, result->status) &&
+    return upstream_has_key(result, key) && upstream_fires(of, result) &&
+           (!of->pass_ms || result->root.pass.at_ms <= of->pass_ms) &&
            strcmp(of->trigger->jobs[upstream], result->job) == 0 && strcmp(of->downstream, result->job) != 0;
 }
 
@@ -160,7 +247,8 @@ static bool choose_joined(const struct search *search, size_t *chosen)
     for (size_t i = 0; last && i < search->of->trigger->job_count; i++)
         for (size_t k = 0; k < search->count; k++)
             if (meets(search->of, i, &search->key, &results[k]) &&
-                is_later(&results[k], &results[chosen[i]]) && !is_later(&results[k], last))
+                is_later(&results[k], &results[chosen[i]]) &&
+                (search->of->pass_ms || !is_later(&results[k], last)))
                 chosen[i] = k;
     return last != NULL;
 }
@@ -171,7 +259,7 @@ size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_
     const struct definition_trigger *trigger = of->trigger;
     size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
     if (!upstream_is_named(trigger, of->downstream, results[newest].job, results[newest].is_hook) ||
-        !upstream_fits(trigger, results[newest].status))
+        !upstream_fires(of, &results[newest]))
         return 0;
     if (!trigger->all) {
         ret_chosen[0] = newest;
@@ -189,7 +277,7 @@ bool upstream_cause(const struct upstream_trigger *of, const struct upstream_res
     const struct definition_trigger *trigger = of->trigger;
     if (!trigger->all) {
         if (count != 1 || !upstream_is_named(trigger, of->downstream, chosen->job, chosen->is_hook) ||
-            !upstream_fits(trigger, chosen->status))
+            !upstream_fires(of, chosen))
             return false;
         *ret_cause = upstream_single_cause(trigger->outcome, chosen);
         return true;

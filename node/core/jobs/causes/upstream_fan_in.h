@@ -16,11 +16,24 @@
 #ifndef NODE_CORE_JOBS_CAUSES_UPSTREAM_FAN_IN_H
 #define NODE_CORE_JOBS_CAUSES_UPSTREAM_FAN_IN_H
 
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
 struct event_row;
 struct trigger;
+
+enum upstream_end { // what a result means for the steps after it (scheduling/triggers/dead_path.h)
+    UPSTREAM_RAN,
+    UPSTREAM_BLOCKED,   // the step was not reached, because an earlier one did not succeed
+    UPSTREAM_NOT_TAKEN, // the step was not reached, and that is no failure
+    UPSTREAM_UNBEGUN,   // a first step did not run: it fires the triggers that fit, and ends no other step
+    UPSTREAM_BUSY,      // a first step was skipped because its previous run goes on: it fires only hooks
+    UPSTREAM_NO_OUTCOME,
+};
+
+// For this long after its inputs have ended or arrived, a step is recorded as not reached.
+enum { UPSTREAM_UNREACHED_MS = 24 * 3600 * 1000 };
 
 struct upstream_result {
     const char *job;                 // "namespace/name"; borrowed
@@ -29,12 +42,22 @@ struct upstream_result {
     int64_t due_ms; // due time before jitter (the first, if the result covers several), or 0 if there is none
     struct ledger_root root;
     enum ledger_status status;
+    enum upstream_end end;
     int64_t ended_ms;
     bool is_hook; // the upstream job itself depends on `*` or on a whole namespace, as far as this node knows
 };
 
 // Describes the first run of a result or skip record, except for `job` and `is_hook`.
 struct upstream_result upstream_result_of(const struct event_row *row);
+// `is_first` says that the run begins its chain and has not started. `reason` may be NULL.
+enum upstream_end upstream_end_of(enum ledger_status status, const char *reason, bool is_first);
+bool upstream_has_begun(const struct upstream_result *result); // its chain run has
+bool upstream_is_unreached(const struct upstream_result *result);
+// Return the end and the reason of a step that `input` does not trigger.
+enum upstream_end upstream_end_after(const struct upstream_result *input);
+struct reason upstream_explain_unreached(const struct upstream_result *input);
+// Returns true for a dependency that continues its upstream job's chain run: any but a join by window.
+bool upstream_is_step(const struct definition_trigger *trigger);
 // Returns the cause of the run that `result` starts through a trigger that is no join. A run succeeds only
 // once, whichever round does it. A trigger that also takes other outcomes fires again in each round.
 struct hash upstream_single_cause(enum definition_outcome outcome, const struct upstream_result *result);
@@ -59,7 +82,14 @@ struct upstream_trigger { // identifies one trigger of a downstream job
     const struct trigger *window; // the trigger's compiled window (calendar/join_window.h), or NULL
     // When the trigger was defined. A key that was complete by then needs new results of all upstream jobs.
     int64_t since_ms;
+    bool has_alternatives; // another upstream job can start the job by itself; the runner leaves this false
+    int64_t pass_ms;       // if not 0, the join runs again, with the latest results up to this pass
 };
+
+// Returns true if the result of a job that the trigger names or matches fires it. A step that was not reached
+// fires no hook. It fires `not-ok` only after a failure, and not for a job with alternatives, which hears of
+// that failure itself.
+bool upstream_fires(const struct upstream_trigger *of, const struct upstream_result *result);
 
 struct upstream_key {        // what the results that trigger one run have in common
     struct ledger_root root; // the root of that run: that of the results, or the start of their window

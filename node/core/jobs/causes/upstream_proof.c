@@ -17,7 +17,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
 
-static bool find_cause(const struct upstream_trigger *of, const struct completions_view *view,
+static bool find_cause(struct upstream_trigger *of, const struct completions_view *view,
                        const struct hash *wanted, struct completions_found *ret)
 {
     struct upstream_key tried = {0};
@@ -26,7 +26,10 @@ static bool find_cause(const struct upstream_trigger *of, const struct completio
         if (of->trigger->all) {
             if (!upstream_has_key(&view->results[i], &tried))
                 tried = upstream_key_of(of, &view->results[i]);
-            const struct hash cause = upstream_join_cause(of, &tried);
+            of->pass_ms = 0;
+            struct hash cause = upstream_join_cause(of, &tried);
+            of->pass_ms = hash_equal(&cause, wanted) ? 0 : view->results[i].root.pass.at_ms;
+            cause = of->pass_ms ? upstream_join_cause(of, &tried) : cause;
             if (!hash_equal(&cause, wanted))
                 continue;
         }
@@ -53,7 +56,7 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
             completions_view_init(view, sources, job, NULL);
         else
             completions_view_init_cause(view, sources, job, &key->cause);
-        const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
+        struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
         return find_cause(&of, view, &key->cause, ret);
     }
     struct trigger *window = NULL;
@@ -64,8 +67,9 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
             return false;
     }
     completions_view_init(view, sources, job, version.definition);
-    const struct upstream_trigger of = {job->name, trigger, key->trigger, window,
-                                        stamp_wall_ms(trigger_id_of(version.definition, key->trigger).since)};
+    struct upstream_trigger of = {job->name, trigger, key->trigger, window,
+                                  .since_ms =
+                                      stamp_wall_ms(trigger_id_of(version.definition, key->trigger).since)};
     const bool is_found = find_cause(&of, view, &key->cause, ret);
     trigger_free(window);
     return is_found;

@@ -9,6 +9,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/start_time_jitter.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 
@@ -17,7 +18,7 @@ static bool is_too_old(const struct jobs *jobs, const struct job *job, const str
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     const int64_t wall_ms = jobs->self->wall_ms, last_ms = row_last_due_ms(row);
-    if (row_is_run_record(row))
+    if (row_is_run_record(row) || (row->kind == EVENT_ROW_SKIP && chain_key_is_unreached(&row->is.skip)))
         return true; // it keeps nothing from starting
     if (!job || !job->row || of->incarnation < job->incarnation || job->spec.is_paused || job->spec.is_denied)
         return true;

@@ -41,7 +41,10 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
 {
     assert(claim->count > 0 && claim->attempt > 0 && claim->epoch.number > 0);
     assert(node_id_equal(&claim->epoch.node, &ledger->self->id)); // a node claims only under its own epoch
-    *APPEND(ledger->writer.claims, ledger->writer.claim_count, ledger->writer.claim_capacity) = *claim;
+    struct ledger_claim *kept =
+        APPEND(ledger->writer.claims, ledger->writer.claim_count, ledger->writer.claim_capacity);
+    *kept = *claim;
+    kept->steps.data = arena_keep(&ledger->writer.copies, claim->steps.data, claim->steps.size);
     attempts_claim(&job->attempts, claim);
 }
 

@@ -87,7 +87,8 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
         else if (batch->kind == ENVELOPE_SKIP)
             values_size += batch->items.skips[count].cause_record.size;
         else if (batch->kind == ENVELOPE_CLAIM)
-            values_size += batch->items.claims[count].cause_record.size;
+            values_size +=
+                batch->items.claims[count].cause_record.size + batch->items.claims[count].steps.size;
         if (count && (values_size > LIMIT_VALUES_SIZE_MAX || is_for_other_reader(runs, batch, count)))
             return count;
         if (strcmp(job, last) == 0)
@@ -128,8 +129,7 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
         run_record_on_row(runs->jobs, &row);
-        if (row_occurrence(&row))
-            topics_run_changed(runs->answers, row_occurrence(&row));
+        topics_run_changed(runs->answers, &row);
     }
     if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_SKIP)
         return;

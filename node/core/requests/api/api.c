@@ -74,6 +74,7 @@ static const struct {
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},
     [CONTROL_EVENT_LOG] = {api_event_log, api_event_log_done},
+    [CONTROL_CHAIN] = {api_chain, api_chain_done},
     [CONTROL_COUNTS] = {api_counts, api_counts_more},
 };
 
@@ -112,9 +113,9 @@ static void add_summary(struct answer *answer, const struct event_row *row)
     const struct content_ref files =
         row->kind == EVENT_ROW_RESULT ? row->is.result.files : (struct content_ref){0};
     if ((answer->on_done || files.size_bytes) && answer->summary_count < SUMMARY_COUNT_MAX)
-        *APPEND(answer->summaries, answer->summary_count, answer->summary_capacity) =
-            (struct answer_summary){ledger_round_run(row_round(row), row_occurrence(row)),
-                                    row_occurrence(row)->cause, row_status(row), files};
+        *APPEND(answer->summaries, answer->summary_count, answer->summary_capacity) = (struct answer_summary){
+            ledger_round_run(row_round(row), row_occurrence(row)), row_occurrence(row)->cause,
+            row_root(row).pass.at_ms, row_status(row), files};
 }
 
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)

@@ -138,6 +138,8 @@ void api_preflight_received(struct api *api, const struct answer *answer, const 
 // api_runs.c
 void api_runs(struct api *api, uint64_t client, const struct control_request *request);
 void api_runs_done(struct api *api, struct answer *answer);
+void api_chain(struct api *api, uint64_t client, const struct control_request *request);
+void api_chain_done(struct api *api, struct answer *answer);
 // Starts to look up the job's last run as a whole, if the request needs that. Returns true if so: the
 // request's *_done handler is then called again, with the result in `answer->last_run`.
 bool api_query_last_run(struct api *api, struct answer *answer, const struct job *job);

@@ -272,6 +272,7 @@ static struct control_run describe_due(const struct api *api, const struct histo
         .target = due->key.target,
         .root = ledger_root_of(&due->root, due->key.due_ms),
         .round = history_round(due),
+        .is_repeat = due->root.pass.is_repeat,
         .order_ms = due->order_ms,
         .schedule_version = due->key.schedule_version,
         .has_due_time = due->key.due_ms != 0,

@@ -239,6 +239,7 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     ingest->sources->custom_events.is_index_stale |= job->spec.has_event_trigger;
     OWN(job, spec).had_dependencies = had_upstream;
     OWN(job, spec).has_dependencies = has_upstream;
+    OWN(job, spec).is_serial_chain = definition && definition->is_serial_chain;
     OWN(job, spec).is_hook = definition && upstream_is_hook(definition);
     const bool is_channel = definition && due_count_kind(definition, DEFINITION_ALERT);
     if (is_channel != job->spec.has_alert_trigger)

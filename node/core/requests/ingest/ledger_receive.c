@@ -151,8 +151,7 @@ static void apply_item(void *context, const struct event_row *row)
         provisional_forget(batch->ingest->ledger, row);
         note_unwatched(batch->ingest, batch->from);
     }
-    if (row_occurrence(row))
-        topics_run_changed(batch->ingest->answers, row_occurrence(row));
+    topics_run_changed(batch->ingest->answers, row);
 }
 
 struct screening {

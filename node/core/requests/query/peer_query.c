@@ -128,6 +128,7 @@ static struct message_query message_of(const struct answer *answer, const struct
                                     .until_ms = query->until_ms,
                                     .limit = query->limit,
                                     .filter = query->filter,
+                                    .chain = query->chain,
                                     .known_digest = query->known_digest,
                                     .subscribes = !hash_is_zero(&answer->topic),
                                     .failed = query->failed};
@@ -451,6 +452,7 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .wants_end = looks_for_runs(kind)};
     if (is_shown_all(ingest, incoming)) {
         query.filter = message->filter;
+        query.chain = message->chain;
         query.known_digest = message->known_digest;
     }
     if (message->subscribes && links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))

@@ -414,7 +414,8 @@ static bool ask_involved(struct ingest *ingest, struct answer *answer, const str
 static void ask_fleet(struct ingest *ingest, struct answer *answer)
 {
     const bool may_spare = answer->targets.query.type == MESSAGE_QUERY_STATUS ||
-                           answer->targets.query.type == MESSAGE_QUERY_RUNS;
+                           answer->targets.query.type == MESSAGE_QUERY_RUNS ||
+                           answer->targets.query.chain.tag;
     AUTO_FREE struct node_id *spared = NULL;
     const bool is_private = answer->targets.query.type == MESSAGE_QUERY_QUEUE ||
                             answer->targets.query.type == MESSAGE_QUERY_EVENT_LOG;

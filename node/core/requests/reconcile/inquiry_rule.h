@@ -53,7 +53,7 @@ bool inquiry_may_be_undelivered(const struct ingest *ingest, uint64_t stamp);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, REMOVED_RULE,
     SUMMARY_RULE, SUMMARY_SEARCH_RULE, RUN_RECORD_RULE, EXPIRED_RUN_RULE, OWN_TASKS_RULE, UPSTREAM_RULE,
-    LATE_TASKS_RULE;
+    LATE_TASKS_RULE, STEP_RULE, CHAIN_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
 void departed_claims_survey(struct ingest *ingest);

@@ -49,14 +49,39 @@ static struct ledger_occurrence run_of(const struct inquiry *inquiry)
     return ledger_round_run(&((const struct summaries_item *)inquiry->detail)->round, &inquiry->subject);
 }
 
-// Returns the highest status among the summaries of the inquiry's round, or LEDGER_OPEN.
-static enum ledger_status written_status(const struct answer *answer, const struct inquiry *inquiry)
+static struct ledger_pass pass_of(const struct history_item *run)
+{
+    struct ledger_pass pass = {0};
+    for (size_t i = 1; i <= run->task_count; i++)
+        ledger_pass_merge(&pass, run[i].root.pass);
+    return pass;
+}
+
+// Returns the reason of the run's tasks if none was reached, or all were busy; otherwise NULL. The next steps
+// go by it.
+static const char *find_shared_reason(const struct history_item *run)
+{
+    const char *reason = NULL;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        if (!task->is_derived && reason_code(task->reason) != REASON_UPSTREAM_TASK_NOT_OK &&
+            reason_class(task->reason) != REASON_CLASS_BUSY)
+            return NULL;
+        reason = task->is_derived ? reason : task->reason;
+    }
+    return reason;
+}
+
+// Returns the highest status among the summaries of the inquiry's round, from the pass at `pass_ms` on, or
+// LEDGER_OPEN.
+static enum ledger_status written_status(const struct answer *answer, const struct inquiry *inquiry,
+                                         int64_t pass_ms)
 {
     const struct ledger_occurrence run = run_of(inquiry);
     enum ledger_status best = LEDGER_OPEN;
     for (size_t i = 0; i < answer->summary_count; i++) {
         const struct answer_summary *summary = &answer->summaries[i];
-        if (attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms) &&
+        if ((summary->pass_ms >= pass_ms || summary->status == LEDGER_OK) &&
+            attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms) &&
             ((summary->status == LEDGER_OK && hash_equal(&run.cause, &inquiry->subject.cause)) ||
              hash_equal(&summary->round, &inquiry->subject.cause)))
             best = MAX_OF(best, summary->status);
@@ -99,7 +124,7 @@ static void write_tally(struct ingest *ingest, const struct inquiry *inquiry, co
     result.occurrence = inquiry->subject;
     result.run = run_id_of(&id, &self->id, self->generation, result.attempt);
     result.status = outcome.status;
-    result.reason = reason.packed;
+    result.reason = find_shared_reason(run) ? find_shared_reason(run) : reason.packed;
     result.exit_code = -1;
     result.count = 1;
     result.generation = self->generation;
@@ -117,6 +142,7 @@ static void write_summary(struct ingest *ingest, const struct inquiry *inquiry,
     struct ledger_result summary = {.attempt = 1, .is_summary = true};
     if (!inquiry->subject.due_ms)
         summary.root = ledger_root_of(&run->root, run->key.due_ms);
+    summary.root.pass = pass_of(run);
     summary.root.round = ((const struct summaries_item *)inquiry->detail)->round;
     if (summary.root.round.number) // the votes of a downstream run tell the rounds apart by it
         summary.root.lineage = 0;
@@ -266,7 +292,7 @@ static bool leave_to_others(struct ingest *ingest, const struct answer *answer, 
     if (answer->local)
         return false;
     if (!may_lack_summary(ingest, job, inquiry, deleted_ms, gaps->ended_ms) || gaps->has_failure ||
-        written_status(answer, inquiry) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
+        written_status(answer, inquiry, 0) || !completions_is_awaited(ingest->sources, job->name, LEDGER_OK))
         return true;
     if (gaps->outcome.open_count || ingest->self->wall_ms < gaps->ended_ms + SUMMARIES_LATE_MS)
         return false;
@@ -314,8 +340,9 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
                is_ok_awaited = completions_is_awaited(ingest->sources, job->name, LEDGER_OK);
     item->absent = gaps.awaited ? *gaps.awaited : item->absent; // for alerts/overdue.c
     item->absent_ms = !gaps.awaited ? 0 : item->absent_ms ? item->absent_ms : wall_ms;
-    if ((is_ok && !is_ok_awaited) ||
-        (outcome.status != LEDGER_OPEN && outcome.status <= written_status(answer, inquiry)))
+    if ((is_ok && !is_ok_awaited && !completions_has_next_step(ingest->sources, job->name)) ||
+        (outcome.status != LEDGER_OPEN &&
+         outcome.status <= written_status(answer, inquiry, pass_of(run).at_ms)))
         return true;
     if (left_ms >= 0)
         inquiry_wake(ingest->self, inquiry, (uint64_t)left_ms + 1);

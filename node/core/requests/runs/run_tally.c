@@ -136,11 +136,14 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
                                                                          : ON_ALL_NODES};
     const int64_t window_ms =
         trigger->kind == DEFINITION_AFTER ? completions_window_ms(ingest->jobs, job) : DEFAULT_WINDOW_MS;
-    // A job that waits for a failure starts only on the nodes where that happened.
-    return (struct firing){
-        at_ms, MIN_OF(at_ms + window_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
-        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK ? ON_ALL_NODES
-                                                                                           : ON_ONE_NODE};
+    // A job that waits for a failure starts only on the nodes where that happened, and a clean-up again only
+    // where a retry has.
+    const bool is_local = trigger->outcome == DEFINITION_OUTCOME_NOT_OK ||
+                          (trigger->outcome == DEFINITION_OUTCOME_ANY && row->root.pass.is_partial &&
+                           !ledger_root_is_targeted(&row->root));
+    return (struct firing){at_ms,
+                           MIN_OF(at_ms + window_ms + zone_agreement_delay_ms(ingest->jobs), closed_ms),
+                           trigger->kind == DEFINITION_AFTER && !is_local ? ON_ALL_NODES : ON_ONE_NODE};
 }
 
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)

@@ -306,6 +306,32 @@ static bool may_be_pruned(const struct pass *pass, const struct backlog_item *it
     return item->is_stored && item->row.proof.size && low_water_covers_waiting(jobs, pass->job, at_ms);
 }
 
+static bool is_cancelled(const struct pass *pass, const struct backlog_row *row)
+{
+    const struct schedule *schedule = pass->schedule;
+    if (row->kind != BACKLOG_UPSTREAM ||
+        !table_next_request_of(&schedule->self->table, pass->job->name, RUN_REQUEST_CANCEL, NULL))
+        return recovery_cancels_cause(schedule, pass->job, row->stamp);
+    restore(pass, row);
+    const struct attempts_row run = {.root = cause_root(schedule->sources, pass->job, &row->key)};
+    return recovery_is_cancelled(schedule, pass->job, &run, stamp_wall_ms(row->stamp));
+}
+
+// Returns true if a blackout, or a limit of an earlier version, has given the row its outcome. A step gets a
+// record of its own instead of being counted, because its chain run waits for that.
+static bool skip_by_limits(const struct pass *pass, const struct backlog_row *row)
+{
+    const int64_t at_ms = stamp_wall_ms(row->stamp);
+    if (row->stamp < pass->relaxed_since && skip_by_former_limits(pass, row))
+        return true;
+    if (!pass->state || row->kind != BACKLOG_UPSTREAM || pass->job->spec.is_hook)
+        return pass->state && dropped_by_blackout(pass->schedule, pass->job, pass->state->trigger, at_ms);
+    const char *reason = blackout_reason(pass->job, pass->state->trigger, at_ms);
+    if (reason && at_ms > pass->counted_ms)
+        (void)close_row(pass, row, LEDGER_SKIPPED, reason);
+    return reason != NULL;
+}
+
 // Applies the rules to one row, and writes its claim or skip record. `ahead` is why an earlier row waits, if
 // one does.
 static struct decision decide(struct pass *pass, struct backlog_item *item, enum reason_code ahead)
@@ -333,8 +359,7 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
     if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
         (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);
-    if ((row->stamp < pass->relaxed_since && skip_by_former_limits(pass, row)) ||
-        (pass->state && dropped_by_blackout(schedule, job, pass->state->trigger, at_ms)))
+    if (skip_by_limits(pass, row))
         return leaves(BACKLOG_DROPPED);
     if (is_throttled(pass, row))
         return count_row(pass, row);
@@ -342,7 +367,7 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         return waits(REASON_WAITS_FOR_RECORDS);
     if (is_in_doubt(pass, row))
         return hold_in_doubt(pass, item);
-    if (recovery_cancels_cause(schedule, job, row->stamp))
+    if (is_cancelled(pass, row))
         return close_row(pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     if (!source->is_local && awaits_records(pass, item))
         return waits(REASON_WAITS_FOR_RECORDS);

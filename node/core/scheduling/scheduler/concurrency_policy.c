@@ -230,8 +230,9 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:
         schedule_skip(schedule, job, pending,
-                      job->pending.queued_count && !job->run_count ? REASON_CONST(BUSY_QUEUED)
-                                                                   : REASON_CONST(BUSY_RUNNING));
+                      inquiry_has_open_chain(schedule->self, job->name) ? REASON_CONST(BUSY_CHAIN)
+                      : job->pending.queued_count && !job->run_count    ? REASON_CONST(BUSY_QUEUED)
+                                                                        : REASON_CONST(BUSY_RUNNING));
         return START_NEVER;
     }
     if (pending->cause == FRAME_SCHEDULED && pending->key.trigger < job->trigger_count &&

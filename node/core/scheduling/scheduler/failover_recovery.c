@@ -27,6 +27,7 @@
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/core/scheduling/triggers/delivery_runs.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/ledger/rollout_batches.h"
@@ -46,6 +47,13 @@ bool recovery_targets_self(const struct schedule *schedule, const struct run_req
            node_id_is_among(&schedule->self->id, request->targets, request->target_count);
 }
 
+bool recovery_cancels_step(const struct run_request *request, const struct attempts_row *due)
+{
+    const struct ledger_root root = ledger_root_of(&due->root, due->key.due_ms);
+    return request->cancelled_chain && request->cancelled_chain == chain_key_tag(&root) &&
+           root.pass.at_ms <= stamp_wall_ms(request->stamp);
+}
+
 static bool targets_due(const struct run_request *request, const struct attempts_row *due)
 {
     return run_id_equal(&request->run, &(struct run_id){{0}}) || attempts_find_attempt(due, &request->run);
@@ -58,7 +66,8 @@ static bool has_cancellation(const struct schedule *schedule, const struct job *
          (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_CANCEL, row));) {
         const struct run_request *request = &row->body;
         if (!table_run_request_is_denied(row) && recovery_targets_self(schedule, request) &&
-            request->incarnation == job->incarnation && targets_due(request, due) && request->stamp >= since)
+            request->incarnation == job->incarnation &&
+            (recovery_cancels_step(request, due) || (targets_due(request, due) && request->stamp >= since)))
             return true;
     }
     return false;

@@ -41,5 +41,7 @@ bool recovery_is_superseded(const struct schedule *schedule, const struct job *j
 // Returns true if the job's runs were cancelled at or after `stamp`. A cancellation is a high-water mark: it
 // covers every earlier cause, whenever that arrives.
 bool recovery_cancels_cause(const struct schedule *schedule, const struct job *job, uint64_t stamp);
+// Returns true if the request cancels the chain run and pass that this run belongs to.
+bool recovery_cancels_step(const struct run_request *request, const struct attempts_row *due);
 
 #endif

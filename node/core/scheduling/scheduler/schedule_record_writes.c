@@ -4,6 +4,7 @@
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/jobs.h"
@@ -87,7 +88,14 @@ void schedule_send_definition(struct schedule *schedule, struct job *job)
 
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
 {
-    ledger_writer_claim(schedule->ledger, job, claim);
+    CLEANUP(buffer_deinit) struct buffer steps = {0};
+    const struct ledger_occurrence *run = &claim->occurrence;
+    struct ledger_claim whole = *claim;
+    if (claim->attempt == 1 && !jobs_is_task(job, &run->target) &&
+        ledger_root_begins_with(&claim->root, run->due_ms, &run->cause))
+        chain_graph_list_steps(schedule->sources, job, &steps);
+    whole.steps = buffer_view(&steps);
+    ledger_writer_claim(schedule->ledger, job, &whole);
     local_due_note_claim(job, claim);
     send_definition(schedule, job);
 }

@@ -91,6 +91,7 @@ static uint32_t count_active(const struct schedule *schedule, const struct job *
                              uint32_t limit)
 {
     uint32_t count = job->spec.fanout_kind ? 0 : job->run_count + job->pending.queued_count;
+    count += inquiry_has_open_chain(schedule->self, job->name);
     for (size_t i = 0, deferred_count = 0; i < job->attempts.count && count < limit; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (is_active_elsewhere(schedule, job, due))

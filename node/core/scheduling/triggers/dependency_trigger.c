@@ -15,6 +15,7 @@
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
 #include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/triggers/dead_path.h"
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
@@ -223,63 +224,6 @@ static enum join_state list_join(void *context, struct job *job, uint16_t trigge
     return list_run(schedule, job, row, &item) || backlog_is_responsible(job) ? JOIN_DONE : JOIN_LATE;
 }
 
-// Returns true if the job of `result` has a fitting result with the same key, or is due again within that
-// key's window.
-static bool has_other_run(const struct schedule *schedule, const struct upstream_trigger *of,
-                          const struct completions_view *view, const struct upstream_result *result)
-{
-    const struct upstream_key key = upstream_key_of(of, result);
-    const struct job *upstream = jobs_find(schedule->jobs, result->job);
-    for (const struct upstream_result *other = view->results; other < view->results + view->count; other++)
-        if (upstream_has_key(other, &key) && upstream_fits(of->trigger, other->status) &&
-            strcmp(other->job, result->job) == 0)
-            return true;
-    for (size_t i = 0; key.end_ms && upstream && i < upstream->trigger_count; i++) {
-        const struct due *compiled = upstream->triggers[i].compiled;
-        int64_t due_ms = 0;
-        if (compiled &&
-            due_next(compiled, result->root.time_ms ? result->root.time_ms : result->ended_ms, &due_ms) &&
-            due_ms < key.end_ms)
-            return true;
-    }
-    return false;
-}
-
-// Records that this node's task has not been triggered, because the upstream task or summary that it follows
-// has not succeeded. The run would otherwise wait for this node until its window closes. The record is
-// provisional (attempts_is_provisional), so the task still starts after a retry, or a backfill that completes
-// its join.
-static void skip_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
-                             const struct completions_view *view, size_t index)
-{
-    const struct upstream_result *result = &view->results[index];
-    if (!view->is_per_node || !completions_is_per_node(view->items[index]) ||
-        of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || upstream_fits(of->trigger, result->status) ||
-        !upstream_is_named(of->trigger, job->name, result->job, result->is_hook) ||
-        result->ended_ms <= window_start_ms(schedule, job, of->index))
-        return;
-    const struct upstream_key shared = upstream_key_of(of, result);
-    const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
-                                               : upstream_single_cause(of->trigger->outcome, result);
-    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
-    const struct join_key *joined =
-        job->triggers[of->index].join
-            ? stored_joins_find(joins_update(schedule->sources, job, of->index), &cause)
-            : NULL;
-    if (attempts_is_known(&job->attempts, &key) || (joined && !joins_is_open(joined, of->trigger)) ||
-        low_water_covers(schedule->jobs, job, result->ended_ms) ||
-        (of->trigger->all && has_other_run(schedule, of, view, result)))
-        return;
-    const struct reason reason =
-        reason_make(REASON_UPSTREAM_TASK_NOT_OK, result->job,
-                    ledger_status_text(result->status ? result->status : LEDGER_SKIPPED));
-    const struct ledger_skip skip = {.count = 1,
-                                     .status = LEDGER_SKIPPED,
-                                     .reason = reason.packed,
-                                     .root = completions_derive_root(of, view, &index, 1)};
-    schedule_write_skip(schedule, job, &key, 0, &skip);
-}
-
 // Returns true if `item` is from a retry without a round, and has started `job` before this node's upgrade.
 // Version 1.1 gave that task another cause.
 static bool has_followed_old_retry(const struct job *job, uint16_t trigger,
@@ -311,10 +255,9 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         struct completions_found found;
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
-        if (candidate.trigger->all || !completions_find(&candidate, view, newest, &found)) {
-            skip_untriggered(schedule, job, &candidate, view, newest);
+        dead_path_on_result(schedule, job, &candidate, view, newest);
+        if (candidate.trigger->all || !completions_find(&candidate, view, newest, &found))
             continue;
-        }
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         if (attempts_is_handled(&job->attempts, &key) ||
             (!attempts_is_known(&job->attempts, &key) && has_followed_old_retry(job, i, item)))
@@ -326,6 +269,31 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
     }
 }
 
+void dependency_trigger_join_again(struct schedule *schedule, struct job *job, uint16_t trigger,
+                                   const struct ledger_root *root)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    CLEANUP(buffer_deinit) struct buffer proof = {0};
+    struct completions_found found;
+    completions_view_init(&view, schedule->sources, job, NULL);
+    struct upstream_trigger of = completions_trigger(schedule->sources, job, trigger);
+    of.pass_ms = root->pass.at_ms;
+    for (size_t i = view.count; i-- > 0;) {
+        if (view.results[i].root.pass.at_ms != of.pass_ms ||
+            !upstream_has_key(&view.results[i], &(struct upstream_key){.root = *root}) ||
+            !completions_find(&of, &view, i, &found))
+            continue;
+        for (size_t k = 0; k < found.count; k++)
+            completions_save(view.items[found.chosen[k]], &proof);
+        joins_supersede(schedule->sources, job, trigger, root);
+        list_run(schedule, job,
+                 (struct backlog_row){.key = cause_key(schedule->sources, job, trigger, &found.cause),
+                                      .proof = buffer_view(&proof)},
+                 view.items[i]);
+        return;
+    }
+}
+
 void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 {
     JOBS_WORK_ON(schedule->jobs, job);
@@ -333,6 +301,7 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     const uint64_t serial = schedule->sources->completions.serial;
     if (!schedule->self->is_ready || !job->spec.has_dependencies)
         return;
+    completions_refresh(schedule->sources);
     const bool is_owner = schedule_can_claim(schedule, job);
     // No other node keeps the backlog of a per-node job, so a node that cannot run it is its own replica
     const bool is_replica = job->spec.is_per_node ? job->suspension && backlog_is_responsible(job)

@@ -18,6 +18,9 @@ extern const struct backlog_source DEPENDENCY_TRIGGER_SOURCE;
 // If this node is the owner or a replica of `job`, lists its runs for the upstream results that it has not
 // processed yet.
 void dependency_trigger_scan(struct schedule *schedule, struct job *job);
+// Lists the run of a join for the pass of `root`, with the latest result of each input.
+void dependency_trigger_join_again(struct schedule *schedule, struct job *job, uint16_t trigger,
+                                   const struct ledger_root *root);
 // Starts the runs that new upstream results trigger in the jobs that this node owns. Called after every event
 // that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);

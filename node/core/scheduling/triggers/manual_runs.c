@@ -263,8 +263,8 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
 {
     AUTO_FREE struct run_id *covered = NULL;
     size_t count = 0, capacity = 0;
-    bool has_later = !is_fresh(schedule, request);
-    if (!run_id_equal(&request->run, &(struct run_id){{0}})) {
+    bool has_later = !is_fresh(schedule, request) || request->cancelled_chain;
+    if (!request->cancelled_chain && !run_id_equal(&request->run, &(struct run_id){{0}})) {
         if (job)
             backlog_cancel(schedule, job, &request->run);
         cancel_run(schedule, name, job, &request->run);
@@ -273,18 +273,19 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
     for (size_t i = 0; job && job->row && i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
-        if (open && is_covered(schedule, job, due, request))
+        if (open && (request->cancelled_chain ? recovery_cancels_step(request, due)
+                                              : is_covered(schedule, job, due, request)))
             *APPEND(covered, count, capacity) = open->run;
         else if (open && run_kind_of_key(&due->key) != RUN_CALENDAR)
             has_later = true;
     }
     if (job)
         backlog_wake(&schedule->backlogs, job, 0);
-    if (!job || !job->row || !has_later)
+    if (!request->cancelled_chain && (!job || !job->row || !has_later))
         cancel_run(schedule, name, job, NULL);
     for (size_t i = 0; has_later && i < count; i++)
         cancel_run(schedule, name, job, &covered[i]);
-    if (job && job->spec.has_event_trigger)
+    if (job && job->spec.has_event_trigger && !request->cancelled_chain)
         outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_FILE_CANCEL,
                                                               .start.due_ms = stamp_wall_ms(request->stamp),
                                                               .data = bytes_of_text(name)});

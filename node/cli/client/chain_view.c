@@ -1,0 +1,39 @@
+#include "node/cli/client/chain_view.h"
+
+#include "node/cli/client/changes.h"
+
+void chain_view_deinit(struct chain_view *view)
+{
+    free(view->steps);
+    arena_deinit(&view->arena);
+    *view = (struct chain_view){.arena.ceiling = SIZE_MAX};
+}
+
+static struct control_run keep(struct arena *arena, struct control_run row)
+{
+    const char **texts[] = {&row.job, &row.owner, &row.node, &row.reason, &row.trigger_text, &row.task_text};
+    const char **after = arena_alloc(arena, row.after_count + 1, sizeof *after);
+    for (size_t i = 0; i < COUNT_OF(texts); i++)
+        *texts[i] = arena_text(arena, bytes_of_text(*texts[i]));
+    for (size_t i = 0; i < row.after_count; i++)
+        after[i] = arena_text(arena, bytes_of_text(row.after[i]));
+    row.after = after;
+    return row;
+}
+
+bool chain_view_load(struct chain_view *view, struct client *client, const char *job,
+                     const struct ledger_root *root, bool follows)
+{
+    const struct control_request request = {.kind = CONTROL_CHAIN, .job = job, .root = *root};
+    if (follows)
+        changes_follow(client, request);
+    else
+        client_send(client, &request);
+    chain_view_deinit(view);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);)
+        if (reply.is.run.step == CONTROL_STEP_CHAIN)
+            view->chain = keep(&view->arena, reply.is.run);
+        else
+            *APPEND(view->steps, view->count, view->capacity) = keep(&view->arena, reply.is.run);
+    return client_has_answer(client) && view->chain.step;
+}

@@ -1,0 +1,32 @@
+// chain_graph.h - finds the jobs that make up a chain.
+//
+// A job is a step after each job that it names or matches in an `after` trigger. A hook is none, and neither
+// is a join by window, whose run has several roots. Their runs begin chains of their own.
+#ifndef NODE_CORE_JOBS_CAUSES_CHAIN_GRAPH_H
+#define NODE_CORE_JOBS_CAUSES_CHAIN_GRAPH_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/hash_index.h"
+
+struct job;
+struct jobs;
+struct trigger_sources;
+
+struct chain_graph {
+    const struct job **jobs; // owned; at most LEDGER_STEP_COUNT_MAX, valid during one step of the core
+    size_t count, capacity;
+    struct hash_index index; // from a job's index to its position + 1
+    bool is_truncated;
+};
+
+void chain_graph_deinit(struct chain_graph *graph);
+void chain_graph_add(struct chain_graph *graph, const struct job *job);
+// These add every step before, or after, any job of the graph.
+void chain_graph_add_earlier(struct chain_graph *graph, const struct jobs *jobs);
+void chain_graph_add_later(struct chain_graph *graph, struct trigger_sources *sources);
+// Appends the `steps` of a claim that begins a chain with `job`: those that will get a record.
+void chain_graph_list_steps(struct trigger_sources *sources, const struct job *job, struct buffer *out);
+// Returns the name of a node that is too old to record steps that were not reached, and passes; or NULL.
+const char *chain_graph_find_old_node(const struct jobs *jobs);
+
+#endif

@@ -1,0 +1,304 @@
+#include "node/core/requests/chains/chain_tally.h"
+
+#include "crdt/job_table.h"
+#include "crdt/table_job_merge.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/chain_graph.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "node/core/requests/runs/run_tally.h"
+#include "node/ledger/chain_key.h"
+#include "node/ledger/history_node_runs.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+// --- finding the records ---
+
+// The last walk finds the other inputs of joins. They are no steps, so it may be cut short.
+static struct chain_graph find_jobs(const struct ingest *ingest, const struct chain_subject *subject)
+{
+    struct chain_graph graph = {0};
+    chain_graph_add(&graph, jobs_find(ingest->jobs, subject->job));
+    chain_graph_add_earlier(&graph, ingest->jobs);
+    if (subject->extent == CHAIN_UP_TO_JOB)
+        return graph;
+    chain_graph_add_later(&graph, ingest->sources);
+    const bool is_truncated = graph.is_truncated;
+    chain_graph_add_earlier(&graph, ingest->jobs);
+    graph.is_truncated = is_truncated;
+    return graph;
+}
+
+struct effect_query chain_tally_query(const struct ingest *ingest, const struct chain_subject *subject,
+                                      const struct history *known)
+{
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = find_jobs(ingest, subject);
+    const int64_t tag = chain_key_tag(&subject->root);
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_CAUSE, .job = "", .cause = chain_key_topic(tag), .limit = 1, .chain.tag = tag};
+    chain_key_add_step(&query.chain.steps, chain_key_step(subject->job));
+    for (size_t i = 0; i < graph.count; i++)
+        chain_key_add_step(&query.chain.steps, chain_key_step(graph.jobs[i]->name));
+    for (size_t i = 0; known && i < known->step_count; i++)
+        chain_key_add_step(&query.chain.steps, (uint32_t)known->steps[i]);
+    return query;
+}
+
+// Numbered tasks are not fetched, except those that share a signed record with something else.
+static bool has_root(const void *root, const struct history_item *row)
+{
+    const struct upstream_result result = {.root = ledger_root_of(&row->root, row->key.due_ms)};
+    return upstream_has_key(&result, &(struct upstream_key){.root = *(const struct ledger_root *)root}) &&
+           !spread_task_of(&row->key.target).number;
+}
+
+void chain_tally_select(const struct ingest *ingest, const struct chain_subject *subject,
+                        struct history *history)
+{
+    history_merge_rounds(history, UINT16_MAX);
+    tally_clip(ingest, history, subject->root.time_ms - 1, subject->root.time_ms);
+    history_keep(history, has_root, &subject->root);
+}
+
+// --- the steps and their runs ---
+
+static struct chain_run run_of(const struct ingest *ingest, const struct history_item *row)
+{
+    const struct run_outcome tasks = tally_outcome(ingest, row);
+    const struct history_run *deciding = history_deciding_run(row);
+    struct upstream_result result = {.job = row->job,
+                                     .root = ledger_root_of(&row->root, row->key.due_ms),
+                                     .status =
+                                         row->run_count ? tally_task(ingest, row).status : tasks.status};
+    bool has_started = false;
+    for (const struct history_item *task = row; task <= row + row->task_count; task++) {
+        ledger_pass_merge(&result.root.pass, task->root.pass);
+        result.ended_ms = MAX_OF(result.ended_ms, task->at_ms);
+        for (size_t i = 0; i < task->run_count; i++) {
+            result.ended_ms = MAX_OF(result.ended_ms, task->runs[i].ended_ms);
+            has_started |= task->runs[i].has_started;
+        }
+    }
+    result.root.round = (struct ledger_round){0};
+    result.end = upstream_end_of(result.status, row->reason || !deciding ? row->reason : deciding->reason,
+                                 !has_started &&
+                                     ledger_root_begins_with(&row->root, row->key.due_ms, &row->key.cause));
+    return (struct chain_run){row, result,
+                              row->is_derived && tasks.offline_count &&
+                                  ingest->self->wall_ms <= tally_deadline_ms(ingest, row)};
+}
+
+static int by_pass(const void *left, const void *right)
+{
+    const struct chain_run *a = left, *b = right;
+    int order = ORDER_OF(b->result.root.pass.at_ms, a->result.root.pass.at_ms);
+    order = order ? order : ORDER_OF(b->result.status == LEDGER_OPEN, a->result.status == LEDGER_OPEN);
+    order = order ? order : ORDER_OF(b->result.ended_ms, a->result.ended_ms);
+    return order ? order : ORDER_OF(a->row, b->row);
+}
+
+static struct chain_step *add_step(struct chain_tally *tally, const struct ingest *ingest, const char *name,
+                                   const struct history *history)
+{
+    struct chain_step *step = APPEND(tally->steps, tally->count, tally->capacity);
+    *step = (struct chain_step){0};
+    snprintf(step->name, sizeof step->name, "%s", name);
+    for (size_t i = 0; i < history->count; i += 1 + history->items[i].task_count)
+        if (strcmp(history->items[i].job, name) == 0)
+            *APPEND(step->runs, step->run_count, step->run_capacity) = run_of(ingest, &history->items[i]);
+    if (step->run_count)
+        qsort(step->runs, step->run_count, sizeof *step->runs, by_pass);
+    return step;
+}
+
+static void add_edges(struct chain_tally *tally, struct trigger_sources *sources,
+                      const struct chain_graph *graph)
+{
+    completions_refresh(sources);
+    for (size_t from = 0; from < graph->count; from++)
+        NAME_INDEX_FOR_EACH (i, &sources->completions.index, graph->jobs[from]->name) {
+            const struct completions_downstream *downstream = &sources->completions.downstreams[i];
+            const size_t found = hash_index_get(&graph->index, downstream->job->index);
+            if (!found || !completions_is_step_after(downstream, graph->jobs[from]->name))
+                continue;
+            struct chain_step *to = &tally->steps[found - 1];
+            *APPEND(to->edges, to->edge_count, to->edge_capacity) =
+                (struct chain_edge){.from = from, .trigger = downstream->trigger};
+        }
+}
+
+// Decides the steps in topological order, by a depth-first search. In a cycle, one input still counts as
+// outside.
+static void decide_all(struct chain_tally *tally, const struct ingest *ingest)
+{
+    struct visit {
+        size_t step, edge;
+    };
+    AUTO_FREE struct visit *stack = base_alloc(tally->count, sizeof *stack);
+    for (size_t start = 0; start < tally->count; start++) {
+        stack[0] = (struct visit){start, 0};
+        for (size_t height = !tally->steps[start].is_visited; height;) {
+            struct visit *top = &stack[height - 1];
+            struct chain_step *step = &tally->steps[top->step];
+            step->is_visited = true;
+            if (top->edge == step->edge_count) {
+                chain_step_decide(ingest, tally, step);
+                tally->order[tally->order_count++] = stack[--height].step;
+            } else if (tally->steps[step->edges[top->edge].from].is_visited) {
+                const size_t depth = tally->steps[step->edges[top->edge++].from].depth + 1;
+                step->depth = MAX_OF(step->depth, depth);
+            } else {
+                stack[height++] = (struct visit){step->edges[top->edge].from, 0};
+            }
+        }
+    }
+}
+
+// --- the members ---
+
+static size_t find_first(const struct chain_tally *tally)
+{
+    size_t at = 0;
+    for (const struct chain_edge *edge;
+         (edge = FIND_BY(tally->steps[at].edges, tally->steps[at].edge_count, is_used, &(bool){true}));)
+        at = edge->from;
+    return at;
+}
+
+// Writes the name of a listed step that is no longer connected to the chain, or "" if nothing has it any
+// more.
+static void find_name(const struct ingest *ingest, const struct history *history, uint32_t key,
+                      char out[NAME_JOB_SIZE])
+{
+    for (size_t i = 0; i < history->count; i++) {
+        memcpy(out, history->items[i].job, NAME_JOB_SIZE);
+        if (chain_key_step(out) == key)
+            return;
+    }
+    for (const struct table_job *row = NULL; (row = table_next_job(&ingest->self->table, row));) {
+        table_job_get_name(row, out);
+        if (chain_key_step(out) == key)
+            return;
+    }
+    out[0] = '\0';
+}
+
+// Adds the steps that the first run's claim lists. One that has left the chain without an outcome is
+// cancelled.
+static void add_listed(struct chain_tally *tally, const struct ingest *ingest, const struct history *history,
+                       size_t first)
+{
+    enum { NAMED_COUNT_MAX = 32 }; // each name costs a pass over the job table
+    CLEANUP(hash_index_deinit) struct hash_index known = {0};
+    const uint32_t first_key = chain_key_step(tally->steps[first].name);
+    for (size_t i = 0; i < tally->count; i++)
+        hash_index_put(&known, chain_key_step(tally->steps[i].name), i + 1);
+    for (size_t i = 0; i < history->step_count; i++) {
+        const uint32_t key = (uint32_t)history->steps[i];
+        if (history->steps[i] >> 32 != first_key)
+            continue;
+        size_t found = hash_index_get(&known, key);
+        if (!found) {
+            char name[NAME_JOB_SIZE] = "";
+            if (tally->count - known.count < NAMED_COUNT_MAX)
+                find_name(ingest, history, key, name);
+            chain_step_decide(ingest, tally, add_step(tally, ingest, name, history));
+            found = tally->count;
+            tally->order[tally->order_count++] = found - 1;
+        }
+        struct chain_step *step = &tally->steps[found - 1];
+        if (step->state == STEP_OUTSIDE && !step->is_member) {
+            step->state = STEP_ENDED;
+            step->status = LEDGER_CANCELLED;
+            step->reason = reason_make(REASON_STEP_REMOVED);
+        }
+        step->is_member = true;
+    }
+}
+
+// A join that waits for a job outside the chain is a member, to say so, and so is each step behind it.
+static void mark_members(struct chain_tally *tally, size_t first)
+{
+    tally->steps[first].is_member = true;
+    for (size_t i = 0; i < tally->order_count; i++) {
+        struct chain_step *step = &tally->steps[tally->order[i]];
+        for (const struct chain_edge *edge = step->edges; edge < step->edges + step->edge_count; edge++) {
+            const struct chain_step *from = &tally->steps[edge->from];
+            if (from->is_member && from->state == STEP_OUTSIDE && !step->reason.packed[0])
+                step->reason = reason_make(REASON_STEP_WAITS, from->name);
+            step->is_member |= from->is_member && (step->state != STEP_OUTSIDE || step->reason.packed[0]);
+        }
+    }
+}
+
+// --- the outcome ---
+
+// The worst outcome decides, and of equal ones the first.
+static void add_outcome(struct chain_tally *tally, const struct chain_step *step, enum ledger_status status,
+                        bool is_known)
+{
+    static const int SEVERITY[] = {
+        [LEDGER_OK] = 0,      [LEDGER_SKIPPED] = 1,   [LEDGER_LOST] = 2,   [LEDGER_MISSED] = 3,
+        [LEDGER_BLOCKED] = 3, [LEDGER_CANCELLED] = 4, [LEDGER_DENIED] = 5, [LEDGER_TIMEOUT] = 5,
+        [LEDGER_FAILED] = 5,  [LEDGER_OPEN] = 6};
+    if (SEVERITY[status] <= SEVERITY[tally->status])
+        return;
+    tally->status = status;
+    tally->reason = status == LEDGER_OPEN ? reason_make(REASON_CHAIN_AT_STEP, step->name)
+                                          : reason_make(REASON_CHAIN_STEP_NOT_OK, step->name,
+                                                        is_known ? ledger_status_text(status) : "unknown");
+}
+
+static void fold(struct chain_tally *tally)
+{
+    tally->status = LEDGER_OK;
+    for (size_t i = 0; i < tally->order_count; i++) {
+        const struct chain_step *step = &tally->steps[tally->order[i]];
+        if (!step->is_member || step->state == STEP_OUTSIDE)
+            continue;
+        if (step->state != STEP_ENDED)
+            add_outcome(tally, step, LEDGER_OPEN, true);
+        else if (!step->run_count && step->status != LEDGER_SKIPPED)
+            add_outcome(tally, step, step->status, step->status != LEDGER_LOST);
+        for (size_t k = 0; k < step->run_count; k++)
+            if (step->runs[k].result.end != UPSTREAM_NOT_TAKEN)
+                add_outcome(tally, step, step->runs[k].result.status, true);
+    }
+}
+
+void chain_tally_init(struct chain_tally *tally, const struct ingest *ingest,
+                      const struct chain_subject *subject, const struct history *history)
+{
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = find_jobs(ingest, subject);
+    *tally = (struct chain_tally){
+        .order = base_alloc(graph.count + history->step_count + 1, sizeof *tally->order),
+        .old_node = subject->extent == CHAIN_WHOLE ? chain_graph_find_old_node(ingest->jobs) : NULL};
+    add_step(tally, ingest, subject->job, history)->job = graph.count ? graph.jobs[0] : NULL;
+    for (size_t i = 1; i < graph.count; i++)
+        add_step(tally, ingest, graph.jobs[i]->name, history)->job = graph.jobs[i];
+    add_edges(tally, ingest->sources, &graph);
+    decide_all(tally, ingest);
+    const size_t first = find_first(tally);
+    if (!tally->steps[first].run_count || subject->extent == CHAIN_UP_TO_JOB)
+        return;
+    mark_members(tally, first);
+    add_listed(tally, ingest, history, first);
+    tally->first = &tally->steps[first];
+    fold(tally);
+    if (graph.is_truncated && tally->status == LEDGER_OK) {
+        tally->status = LEDGER_LOST;
+        tally->reason = reason_make(REASON_CHAIN_TOO_LONG, (uint32_t)LEDGER_STEP_COUNT_MAX);
+    }
+}
+
+void chain_tally_deinit(struct chain_tally *tally)
+{
+    for (size_t i = 0; i < tally->count; i++) {
+        free(tally->steps[i].runs);
+        free(tally->steps[i].edges);
+    }
+    free(tally->steps);
+    free(tally->order);
+}
