@@ -127,5 +127,7 @@ enum {
 // How long after an edit the replaced version may start runs whose cause no operator has signed
 #define LIMIT_REPLACED_UNSIGNED_MS (24 * 3600 * 1000LL)
 #define LIMIT_STAMP_AHEAD_MS       60000LL // how far the timestamp of a new record may be ahead of our clock
+// A clock that goes back by less stays trusted, so a run may lie this far ahead of its own record
+#define LIMIT_CLOCK_BACK_MS (1800 * 1000)
 
 #endif

@@ -118,8 +118,7 @@ const struct codec_record ledger_round_record = {CODEC_ROWS(ROUND_FIELDS, struct
 static void ledger_check_root(struct codec *codec, struct ledger_root *root,
                               const struct ledger_occurrence *own, int64_t written_ms)
 {
-    enum { SKEW_MS = 1800 * 1000 }; // what the store allows before it files a row under the present time
-    if (root->round.time_ms - SKEW_MS > written_ms)
+    if (root->round.time_ms - LIMIT_CLOCK_BACK_MS > written_ms)
         root->round = (struct ledger_round){0};
     codec_check(codec, !root->round.number ||
                            (own->trigger == UINT16_MAX && !own->due_ms && !hash_is_zero(&own->cause)));

@@ -43,6 +43,7 @@
 #define NODE_CORE_FLEET_STATE_CLOCK_TRUST_H
 
 #include "proto/base/bytes.h"
+#include "proto/base/limits.h"
 
 struct self;
 
@@ -55,7 +56,7 @@ enum {
     CLOCK_PROVEN_MS = 1800 * 1000,
     CLOCK_SURE_MS = 600 * 1000,
     CLOCK_LOADED_MS = 5400 * 1000, // a restarted process loads at least this much recent run history
-    CLOCK_BACK_MS = 1800 * 1000,
+    CLOCK_BACK_MS = LIMIT_CLOCK_BACK_MS,
     // Runs are assigned at most this far ahead of their due time, including clock skew
     CLOCK_AHEAD_MS = 120 * 1000,
     // If the clock is not synchronized, the time used to expire old data (clock_aging_ms()) follows a forward
