@@ -200,7 +200,8 @@ static int check_root(const struct trust *trust, const char *path, const struct 
     return COMMAND_DONE;
 }
 
-int key_root_open(const struct command_line *line, const struct trust *trust, struct key_root *ret_root)
+int key_root_open(const struct command_line *line, const struct trust *trust, bool may_fork,
+                  struct key_root *ret_root)
 {
     const char *chosen = command_line_find(line, "root");
     AUTO_FREE char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
@@ -208,14 +209,10 @@ int key_root_open(const struct command_line *line, const struct trust *trust, st
         return print_failure(
             "no root key in %s: run this command on the machine that has the key, or pass --root FILE",
             trust->keys);
-    // The new entry would fork the log, and could displace the user's own. A revocation must get through all
-    // the same.
     const struct authority_log_head head = authority_log_get_head(&trust->log);
-    const char *action = command_line_argument(line, 0);
     if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
         print_notice("warning: the agent lacks the last change that you signed with the root key");
-        if (!(action && strcmp(action, "revoke") == 0) && !command_line_has(line, "force") &&
-            !gate_ask("sign without it?"))
+        if (!may_fork && !gate_ask("sign without it?"))
             return print_failure("nothing was signed; use a node that has that change, or confirm at a "
                                  "terminal if it is lost");
     }
@@ -257,7 +254,7 @@ int key_put_setting(const struct command_line *line, const char *key, const char
     CLEANUP(key_root_close) struct key_root root = {0};
     snprintf(entry.setting.key, NAME_SIZE, "%s", key);
     RETURN_IF_ERROR(session_open(line, &session));
-    RETURN_IF_ERROR(key_root_open(line, &session.trust, &root));
+    RETURN_IF_ERROR(key_root_open(line, &session.trust, false, &root));
     key_root_sign(&root, &entry, session_add(&session));
     return session_put(&session);
 }

@@ -38,8 +38,9 @@ struct key_root {
 };
 
 // Loads the root key from --root FILE, or else from root.key in the user's key directory. Prints errors to
-// stderr and returns a command_status.
-int key_root_open(const struct command_line *line, const struct trust *trust,
+// stderr and returns a command_status. If the agent lacks the user's last entry, a new one would fork the log
+// and could displace that. The user must then confirm, unless `may_fork`, as for a revocation.
+int key_root_open(const struct command_line *line, const struct trust *trust, bool may_fork,
                   struct key_root *ret_root) WARN_UNUSED;
 // The same for the root key or recovery key in the file `path`.
 int key_root_load(const char *path, const struct trust *trust, struct key_root *ret_root) WARN_UNUSED;

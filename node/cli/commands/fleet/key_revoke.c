@@ -215,7 +215,7 @@ static int select_key(const struct command_line *line, struct revoking *revoking
     const char *name = command_line_argument(line, 1);
     const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
     if (strcmp(name, KEY_ROOT_NAME) == 0) {
-        RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, &revoking->root));
+        RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, true, &revoking->root));
         return select_root(revoking);
     }
     if (!operator_)
@@ -574,7 +574,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     if (revoking->is_revoked && !revoking->adopts)
         return print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
-        RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
+        RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
     if (!revoking->is_revoked && !command_line_has(line, "force"))
         RETURN_IF_ERROR(check_view(session));
     warn_if_expelled(session);

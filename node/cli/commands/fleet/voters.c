@@ -165,7 +165,7 @@ static int check_online(struct session *session, const struct change *change)
 static int sign_list(const struct command_line *line, struct session *session, const struct change *change)
 {
     CLEANUP(key_root_close) struct key_root root = {0};
-    RETURN_IF_ERROR(key_root_open(line, &session->trust, &root));
+    RETURN_IF_ERROR(key_root_open(line, &session->trust, command_line_has(line, "force"), &root));
     struct authority_entry entry = {.change = AUTHORITY_VOTERS,
                                     .voters = {.nodes = change->after.nodes,
                                                .node_count = change->after.count,
