@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "crdt/root_keys.h"
+#include "node/cli/client/seen_versions.h"
+#include "node/cli/client/sign_gate.h"
 #include "node/cli/commands/audit/change_text.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/commands/fleet/min_version.h"
@@ -51,7 +53,7 @@ static json_t *list_entries(struct session *session, uint64_t number)
     return rows;
 }
 
-static void print_entries(const json_t *rows)
+static void print_entries(const json_t *rows, FILE *out)
 {
     static const char *const HEADINGS[] = {"NUMBER", "ENTRY", "STATE", "CHANGE", "DETAIL"};
     CLEANUP(grid_deinit) struct grid grid = {0};
@@ -68,7 +70,7 @@ static void print_entries(const json_t *rows)
         grid_add(&grid, change);
         grid_add(&grid, result_text(row, "detail"));
     }
-    grid_print(&grid, stdout);
+    grid_print(&grid, out);
 }
 
 int key_log(const struct command_line *line)
@@ -76,7 +78,7 @@ int key_log(const struct command_line *line)
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open(line, &session));
     json_auto_t *rows = list_entries(&session, 0);
-    RESULT_SHOW(json_incref(rows), print_entries(rows));
+    RESULT_SHOW(json_incref(rows), print_entries(rows, stdout));
     for (size_t i = 0; i < session.trust.log.entry_count; i++) {
         if (!root_keys_is_unreviewed(&session.trust.log, session.trust.log.entries[i]))
             continue;
@@ -292,12 +294,31 @@ static int try_entries(struct session *session)
                    : COMMAND_DONE;
 }
 
+// Without --head, the agent decides which entries become final: it can add a thief's, and hide the user's.
+static int pass_accepted(const struct command_line *line, struct rotation *rotation)
+{
+    const struct authority_log_entry *head = rotation->accepted;
+    struct gate_origin origin = {.author = "a root key", .id = head->id, .is_unproven = true};
+    if (command_line_has(line, "head"))
+        return COMMAND_DONE;
+    origin.is_outdated = seen_get(rotation->session.trust.seen, seen_key_of_successor(&head->id.hash)) != 0;
+    snprintf(origin.subject, sizeof origin.subject, "the log up to entry %llu",
+             (unsigned long long)head->number);
+    json_auto_t *rows = list_entries(&rotation->session, MIN_OF(rotation->review_number, head->number));
+    json_array_remove(rows, json_array_size(rows) - 1); // the new checkpoint
+    print_entries(rows, stderr);
+    return gate_pass(
+        line, &origin,
+        bytes_of_text(
+            "The valid entries above stay, and all others become void. If one is not yours, use --head.\n"));
+}
+
 // ---- the command ----
 
 static void print_rotated(const struct rotation *rotation, const json_t *rows, bool has_voided)
 {
     const char *what = rotation->is_recovery ? "recovery" : "root";
-    print_entries(rows);
+    print_entries(rows, stdout);
     putchar('\n');
     print_line("the old %s key is revoked; the new one is in %s", what, rotation->path);
     print_line("keep two copies of the recovery key %s, away from the nodes and from the root key",
@@ -325,6 +346,7 @@ int key_replace(const struct command_line *line, bool is_recovery)
     RETURN_IF_ERROR(sign_kept(line, &rotation));
     sign_checkpoint(&rotation);
     RETURN_IF_ERROR(try_entries(session));
+    RETURN_IF_ERROR(pass_accepted(line, &rotation));
     RETURN_IF_ERROR(save_successor(line, &rotation));
     if (!log->min_version) { // older versions cannot read a checkpoint
         rotation.signer.key = rotation.successor;
