@@ -510,9 +510,14 @@ static int check_submission(const struct table *table, const struct arrival *arr
             return TABLE_TOO_MANY_JOBS;
         return is_edit || is_new ? 0 : TABLE_STALE;
     }
+    if (fields->kind == TABLE_RECORD_DELETE && !table_record_is_crafted(fields->incarnation, wall_ms) &&
+        (fields->incarnation > incarnation || table_record_is_crafted(incarnation, wall_ms)))
+        return job || !table_shares_is_used_up(&table->shares, &arrival->envelope.signer)
+                   ? 0
+                   : TABLE_SHARE_USED_UP;
     if (!incarnation_exists(incarnation))
         return TABLE_NO_JOB;
-    if (fields->incarnation != (fields->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
+    if (fields->incarnation != incarnation)
         return TABLE_STALE;
     // The last eighth is kept free, so that the job can still be resumed, edited and deleted.
     const size_t count_max = table->job_record_count_max / 8 * 7;

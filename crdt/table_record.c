@@ -221,6 +221,11 @@ static uint16_t count_wildcard_bytes(const struct definition *definition)
     return (uint16_t)bytes;
 }
 
+bool table_record_is_crafted(uint64_t incarnation, int64_t wall_ms)
+{
+    return incarnation > stamp_of_wall_ms(wall_ms);
+}
+
 uint32_t table_record_weigh(const struct table_record_fields *fields)
 {
     enum { PATTERN_WEIGHT = 32 }; // about the root of the default share, as n such jobs can have n * n links

@@ -92,6 +92,10 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
                       struct table_record_fields *ret_fields) WARN_UNUSED;
 // Returns the permissions that the record's signer needs. The result points into `fields`.
 struct permission_request table_record_request(const struct table_record_fields *fields);
+// Returns true if only a crafted record can have brought a job or secret to this incarnation. Following it
+// could use up the name for good. The bound is the stamp of `wall_ms`, which grows, so a number below it
+// always has a successor.
+bool table_record_is_crafted(uint64_t incarnation, int64_t wall_ms);
 // Returns how many triggers the record counts as (table_shares.h); 0 unless it is a definition.
 uint32_t table_record_weigh(const struct table_record_fields *fields);
 

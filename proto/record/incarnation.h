@@ -2,6 +2,7 @@
 //
 // It is 0 for an unused name, and rises by one with each creation and each deletion (a causal length, after
 // Yu and Rostad, "A Low-Cost Set CRDT Based on Causal Lengths", 2020). Signed records contain it.
+// A deletion may skip numbers, to outrank records that the node which receives it lacks.
 #ifndef PROTO_RECORD_INCARNATION_H
 #define PROTO_RECORD_INCARNATION_H
 

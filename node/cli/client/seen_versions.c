@@ -104,12 +104,18 @@ static int save(struct seen_versions *seen)
                              buffer_view(&seen->raised), 0600, (uid_t)-1, (gid_t)-1);
 }
 
+void seen_save(struct seen_versions *seen)
+{
+    if (seen->raised.size)
+        notice_error(seen, save(seen));
+    buffer_clear(&seen->raised);
+}
+
 void seen_close(struct seen_versions *seen)
 {
     if (!seen)
         return;
-    if (seen->raised.size)
-        notice_error(seen, save(seen));
+    seen_save(seen);
     buffer_deinit(&seen->loaded);
     buffer_deinit(&seen->raised);
     free(seen->directory);

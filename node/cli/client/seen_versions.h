@@ -24,13 +24,18 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_SUCCESSOR =
         9,           // by the id of an authority entry after which the user has signed another; the mark is 1
     SEEN_FETCH = 10, // by job and the real path of a folder that `fetch` has created for it; the mark is 1
+    // By name, the highest incarnation that the user has signed, even if no agent has confirmed the record
+    SEEN_OWN_JOB = 11,
+    SEEN_OWN_SECRET = 12,
 };
 
 struct seen_versions;
 
 // Loads the marks from the key directory. If that directory does not exist, nothing is remembered.
 struct seen_versions *seen_open(const char *directory);
-// Saves the raised marks, or prints why it cannot, and frees `seen`. Accepts NULL.
+// Saves the raised marks, or prints why it cannot.
+void seen_save(struct seen_versions *seen);
+// The same, and frees `seen`. Accepts NULL.
 void seen_close(struct seen_versions *seen);
 
 // These return the key of a mark.

@@ -8,17 +8,21 @@
 #include "crdt/fair_share.h"
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "crdt/table_record.h"
 #include "node/cli/client/content_stream.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/ledger/audit_entry.h"
 #include "node/os/clock.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
+#include "proto/record/transient_job.h"
 
 enum {
     // Maximum record bytes per request, which leaves space for framing.
@@ -238,18 +242,23 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
     return require_labels(job, &scope->labels, arena, &definition->where);
 }
 
-bool sign_is_crafted(uint64_t incarnation)
+// Checks and remembers the incarnation of a record that is about to be signed, and raises that of a deletion.
+static int pass_incarnation(const struct signer *signer, enum seen_kind kind, const char *namespace_name,
+                            const char *name, uint64_t *incarnation)
 {
-    return incarnation > stamp_of_wall_ms(clock_wall_ms());
-}
-
-int sign_check_incarnation(const char *name, uint64_t incarnation)
-{
-    if (!sign_is_crafted(incarnation))
-        return COMMAND_DONE;
-    return print_failure("the last record of %s was crafted to use up that name; `katydid history` names its "
-                         "key, and `katydid key revoke` frees the name",
-                         name);
+    const uint64_t key = seen_key(kind, namespace_name, name), own = seen_get(signer->trust->seen, key);
+    char full[NAME_JOB_SIZE];
+    name_join_job(namespace_name, name, full);
+    if (table_record_is_crafted(*incarnation, clock_wall_ms()))
+        return print_failure(
+            "the last record of %s was crafted to use up that name; `katydid history` names its "
+            "key, and `katydid key revoke` frees the name",
+            name_short_job(full));
+    if (!incarnation_exists(*incarnation))
+        *incarnation = MAX_OF(*incarnation, own + incarnation_exists(own));
+    if (!transient_is_job(name) && !(signer->line && command_line_has(signer->line, "dry-run")))
+        seen_raise(signer->trust->seen, key, *incarnation);
+    return COMMAND_DONE;
 }
 
 uint64_t sign_stamp(struct signer *signer)
@@ -264,23 +273,59 @@ static void add_trailer(const struct signer *signer, enum envelope_kind kind, st
     audit_entry_add_trailer(&signer->key, kind, &salt, body);
 }
 
+// Takes ownership of `body`.
+static struct record_id sign_body(const struct signer *signer, enum envelope_kind kind, struct buffer body,
+                                  struct buffer *out)
+{
+    add_trailer(signer, kind, &body);
+    const struct record_id id = envelope_sign(&signer->key, kind, buffer_view(&body), out);
+    signature_cache_add(signer->trust->cache, &id);
+    buffer_deinit(&body);
+    return id;
+}
+
 #define SIGN(name, type, kind)                                                                               \
     struct record_id name(const struct signer *signer, struct type *record, struct buffer *out)              \
     {                                                                                                        \
         struct buffer body = {0};                                                                            \
         record->authority_number = signer->authority_number;                                                 \
         type##_encode(record, &body);                                                                        \
-        add_trailer(signer, kind, &body);                                                                    \
-        const struct record_id id = envelope_sign(&signer->key, kind, buffer_view(&body), out);              \
-        signature_cache_add(signer->trust->cache, &id);                                                      \
-        buffer_deinit(&body);                                                                                \
-        return id;                                                                                           \
+        return sign_body(signer, kind, body, out);                                                           \
     }
-SIGN(sign_secret, secret, ENVELOPE_SECRET)
 SIGN(sign_pause, pause, ENVELOPE_PAUSE)
-SIGN(sign_removal, removal, ENVELOPE_DELETE)
 SIGN(sign_run_request, run_request, ENVELOPE_RUN_REQUEST)
 SIGN(sign_event, event_record, ENVELOPE_EVENT)
+
+int sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out)
+{
+    struct buffer body = {0};
+    RETURN_IF_ERROR(pass_incarnation(signer, SEEN_OWN_SECRET, secret->namespace_name, secret->name,
+                                     &secret->incarnation));
+    secret->authority_number = signer->authority_number;
+    secret_encode(secret, &body);
+    sign_body(signer, ENVELOPE_SECRET, body, out);
+    return COMMAND_DONE;
+}
+
+static int draft_removal(const struct signer *signer, struct removal *removal, struct buffer *out)
+{
+    RETURN_IF_ERROR(pass_incarnation(signer, removal->is_secret ? SEEN_OWN_SECRET : SEEN_OWN_JOB,
+                                     removal->namespace_name, removal->name, &removal->incarnation));
+    removal->authority_number = signer->authority_number;
+    removal_encode(removal, out);
+    return COMMAND_DONE;
+}
+
+int sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out,
+                 struct record_id *ret_id)
+{
+    struct buffer body = {0};
+    RETURN_IF_ERROR(draft_removal(signer, removal, &body));
+    const struct record_id id = sign_body(signer, ENVELOPE_DELETE, body, out);
+    if (ret_id)
+        *ret_id = id;
+    return COMMAND_DONE;
+}
 
 static void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count)
 {
@@ -330,7 +375,8 @@ static int draft_definition(const struct signer *signer, struct definition *defi
                             const struct gate_origin *origin, struct buffer *out)
 {
     assert(!out->size);
-    RETURN_IF_ERROR(sign_check_incarnation(definition->name, definition->incarnation));
+    RETURN_IF_ERROR(pass_incarnation(signer, SEEN_OWN_JOB, definition->namespace_name, definition->name,
+                                     &definition->incarnation));
     struct gate_origin source = *origin;
     source.is_adopted = !node_id_is_zero(&source.key) && !node_id_equal(&source.key, &signer->operator_->id);
     if (source.is_adopted) {
@@ -394,12 +440,12 @@ int sign_batch_add_definition(struct sign_batch *batch, struct definition *defin
     return COMMAND_DONE;
 }
 
-void sign_batch_add_removal(struct sign_batch *batch, struct removal *removal)
+int sign_batch_add_removal(struct sign_batch *batch, struct removal *removal)
 {
     struct buffer body = {0};
-    removal->authority_number = batch->signer->authority_number;
-    removal_encode(removal, &body);
+    RETURN_IF_ERROR(draft_removal(batch->signer, removal, &body));
     add_draft(batch, ENVELOPE_DELETE, body);
+    return COMMAND_DONE;
 }
 
 struct bytes *sign_batch_finish(struct sign_batch *batch, size_t *ret_count)
@@ -449,6 +495,7 @@ static size_t batch_length(const struct bytes *records, size_t count)
 int sign_put(struct client *client, const struct trust *trust, const struct bytes *records, size_t count)
 {
     int status = COMMAND_DONE;
+    seen_save(trust->seen); // a host can keep the records, and stall until the user kills the command
     for (size_t at = 0, batch = 1; at < count && status == COMMAND_DONE; batch++) {
         size_t end = at + batch_length(records + at, count - at);
         // A remote client would not notice a restart of the agent, so each of its batches must be durable.

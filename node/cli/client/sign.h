@@ -51,9 +51,7 @@ uint64_t sign_stamp(struct signer *signer);
 
 // Each function stores in the record the number of the newest authority log entry, signs the record and
 // appends the result to `out`. The caller sets the timestamp and the names.
-struct record_id sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
-struct record_id sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out);
 struct record_id sign_run_request(const struct signer *signer, struct run_request *request,
                                   struct buffer *out);
 struct record_id sign_event(const struct signer *signer, struct event_record *event, struct buffer *out);
@@ -66,6 +64,14 @@ int sign_definition(const struct signer *signer, struct definition *definition,
                     const struct gate_origin *origin, struct buffer *out,
                     struct record_id *ret_id) WARN_UNUSED;
 
+// These return a command_status too, because no definition, secret or deletion may follow a crafted
+// incarnation (crdt/table_record.h).
+int sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out) WARN_UNUSED;
+// Raises the deletion's incarnation above all that the user has signed for the name, which a host may have
+// withheld.
+int sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out,
+                 struct record_id *ret_id) WARN_UNUSED;
+
 // Records that are signed together, which is faster. The type is opaque, so that no definition gets in
 // without passing the gate.
 struct sign_batch;
@@ -73,7 +79,7 @@ struct sign_batch *sign_batch_new(const struct signer *signer); // borrows `sign
 void sign_batch_free(struct sign_batch *batch);                 // accepts NULL
 int sign_batch_add_definition(struct sign_batch *batch, struct definition *definition,
                               const struct gate_origin *origin) WARN_UNUSED;
-void sign_batch_add_removal(struct sign_batch *batch, struct removal *removal);
+int sign_batch_add_removal(struct sign_batch *batch, struct removal *removal) WARN_UNUSED;
 // Signs the records; call it once. The caller frees the returned array, whose items point into `batch`.
 struct bytes *sign_batch_finish(struct sign_batch *batch, size_t *ret_count);
 
@@ -83,11 +89,5 @@ int sign_put(struct client *client, const struct trust *trust, const struct byte
              size_t count) WARN_UNUSED;
 // Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
 void sign_print(const struct bytes *records, size_t count);
-
-// Returns true if only a crafted record can have brought a job or secret to this incarnation. Following it
-// with the user's signature could use up the name for good. The bound is the present stamp, which grows, so
-// no signed number ever reaches it.
-bool sign_is_crafted(uint64_t incarnation);
-int sign_check_incarnation(const char *name, uint64_t incarnation) WARN_UNUSED; // fails in that case
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/root_keys.h"
+#include "crdt/table_record.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
@@ -309,7 +310,7 @@ static bool is_in_any_page(struct table_job *entry, const struct node_id *id)
     return page != NULL;
 }
 
-static void adopt_secret(struct revoking *revoking, struct table_job *entry)
+static int adopt_secret(struct revoking *revoking, struct table_job *entry)
 {
     const uint64_t stamp = sign_stamp(&revoking->session.signer);
     for (const struct table_job_page *page = NULL; (page = table_job_next_page(entry, page));) {
@@ -317,9 +318,11 @@ static void adopt_secret(struct revoking *revoking, struct table_job *entry)
         secret.version++;
         secret.stamp = stamp;
         if (table_record_is_sibling(page->record, entry->active))
-            sign_secret(&revoking->session.signer, &secret,
-                        add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1));
+            RETURN_IF_ERROR(sign_secret(
+                &revoking->session.signer, &secret,
+                add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1)));
     }
+    return COMMAND_DONE;
 }
 
 // Lists the secrets that the key signed or could read. --adopt signs the former again, still encrypted.
@@ -340,7 +343,7 @@ static int collect_secrets(struct revoking *revoking)
         const struct permission_request request = permission_for_secret(&secret);
         // A secret that reduced permissions had disabled stays disabled.
         if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX ||
-            sign_is_crafted(secret.incarnation))
+            table_record_is_crafted(secret.incarnation, clock_wall_ms()))
             continue;
         const struct secret_name name = secrets_name(secret.namespace_name, secret.name);
         // `secret set` trusts the selection of a record whose signer is among its recipients.
@@ -364,7 +367,7 @@ static int collect_secrets(struct revoking *revoking)
         }
         json_array_append_new(revoking->secrets, document_text(name.text));
         if (revoking->adopts)
-            adopt_secret(revoking, entry);
+            RETURN_IF_ERROR(adopt_secret(revoking, entry));
     }
     return COMMAND_DONE;
 }

@@ -290,14 +290,14 @@ static int plan_jobs(struct plan *plan)
     return status;
 }
 
-static void draft_removal(struct plan *plan, const struct definition *definition)
+static int draft_removal(struct plan *plan, const struct definition *definition)
 {
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&plan->session.signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
-    sign_batch_add_removal(plan->batch, &removal);
+    return sign_batch_add_removal(plan->batch, &removal);
 }
 
 // Plans to delete a job that the files lack and that has their source. Files without a source stand for the
@@ -317,12 +317,10 @@ static int plan_removal(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
-    RETURN_IF_ERROR(sign_check_incarnation(name_short_job(view->job), definition->incarnation));
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
     step->was_service = definition_is_service(definition);
-    draft_removal(plan, definition);
-    return COMMAND_DONE;
+    return draft_removal(plan, definition);
 }
 
 // Returns a hash of a job's command, user, node and triggers, ignoring its name.

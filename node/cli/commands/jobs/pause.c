@@ -9,6 +9,7 @@
 #include "node/cli/client/job_selection.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/options/option.h"
@@ -134,6 +135,12 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
 
 static int pause_job(struct change *change, const struct job_view *view)
 {
+    const struct definition *job = &view->signed_.definition;
+    if (job->incarnation + 1 <
+        seen_get(change->session.trust.seen, seen_key(SEEN_OWN_JOB, job->namespace_name, job->name)))
+        print_notice("warning: the agent lacks your last `add` of %s, which would end this pause; `katydid "
+                     "rm` outranks it",
+                     name_short_job(view->job));
     add_pause(change, view, change->pause);
     return COMMAND_DONE;
 }
@@ -256,13 +263,7 @@ static int remove_job(struct change *change, const struct job_view *view)
 {
     struct session *session = &change->session;
     const struct definition *definition = &view->signed_.definition;
-    RETURN_IF_ERROR(sign_check_incarnation(name_short_job(view->job), definition->incarnation));
-    if (definition->stamp &&
-        definition->stamp < seen_get(session->trust.seen,
-                                     seen_key(SEEN_DELETION, definition->namespace_name, definition->name)))
-        print_notice("warning: the agent lacks your earlier `rm` of %s; if you added the job again after "
-                     "that, it can come back",
-                     name_short_job(view->job));
+    struct record_id id;
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&session->signer)};
@@ -271,7 +272,30 @@ static int remove_job(struct change *change, const struct job_view *view)
     struct dropped *dropped = &change->dropped[change->at];
     dropped->is_service = definition_is_service(definition);
     dropped->join = active_runs_find_join(&session->client, definition, NULL);
-    add_result(change, sign_removal(&session->signer, &removal, session_add(session)));
+    RETURN_IF_ERROR(sign_removal(&session->signer, &removal, session_add(session), &id));
+    add_result(change, id);
+    return COMMAND_DONE;
+}
+
+// Deletes a job that the user has added and the agent does not know, so that no host can submit it later.
+static int remove_withheld(struct session *session, const char *typed)
+{
+    struct removal removal = {.stamp = sign_stamp(&session->signer)};
+    char job[NAME_JOB_SIZE];
+    if (job_selection_is_pattern(typed) || !name_split_job(typed, removal.namespace_name, removal.name))
+        return COMMAND_DONE;
+    const uint64_t own =
+        seen_get(session->trust.seen, seen_key(SEEN_OWN_JOB, removal.namespace_name, removal.name));
+    name_join_job(removal.namespace_name, removal.name, job);
+    RETURN_IF_ERROR(session_find_job(session, job));
+    if (session->view.row || own <= session->view.dead_incarnation)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(nodes_load(session));
+    if (nodes_are_partial(session) || session->is_printing)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(sign_removal(&session->signer, &removal, session_add(session), NULL));
+    RETURN_IF_ERROR(session_put(session));
+    print_notice("the agent never stored your last `add` of %s, which can now no longer take effect", typed);
     return COMMAND_DONE;
 }
 
@@ -284,7 +308,10 @@ int commands_rm(const struct command_line *line)
                             .done = "removed",
                             .needs_only_names = true};
     CLEANUP(graph_deinit) struct graph graph = {0};
-    RETURN_IF_ERROR(select_jobs(&change));
+    const int status = select_jobs(&change);
+    for (size_t i = 0; status == COMMAND_NOT_FOUND && i < line->argument_count; i++)
+        RETURN_IF_ERROR(remove_withheld(&change.session, line->arguments[i]));
+    RETURN_IF_ERROR(status);
     change.dropped = base_alloc(change.names.count, sizeof *change.dropped);
     RETURN_IF_ERROR(sign_selected(&change));
     AUTO_FREE struct active_runs *before = active_runs_fetch_each(&change.session.client, &change.names);

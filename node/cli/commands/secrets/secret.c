@@ -135,13 +135,12 @@ static int remove_secret(struct secret_command *command)
         return print_failure(
             "secret %s is used by %s, whose runs would be denied; add --yes to delete it anyway", name,
             job_names);
-    RETURN_IF_ERROR(sign_check_incarnation(name, command->entry->incarnation));
     struct removal removal = {.incarnation = command->entry->incarnation + 1,
                               .stamp = sign_stamp(&session->signer),
                               .is_secret = true};
     memcpy(removal.namespace_name, command->namespace_name, NAME_SIZE);
     memcpy(removal.name, command->name, NAME_SIZE);
-    sign_removal(&session->signer, &removal, session_add(session));
+    RETURN_IF_ERROR(sign_removal(&session->signer, &removal, session_add(session), NULL));
     RETURN_IF_ERROR(session_put(session));
     RESULT_SHOW(json_pack("{s:s, s:O}", "deleted", name, "jobs", jobs),
                 print_line("deleted secret %s%s%s", name, job_names[0] ? "; runs are now denied for " : "",

@@ -46,8 +46,8 @@ static void wipe_key(struct dh_secret *key)
     sodium_memzero(key, sizeof *key);
 }
 
-static void sign_page(const struct draft *draft, struct session *session, struct secret_page page,
-                      const struct secret_reader *readers, size_t reader_count)
+static int sign_page(const struct draft *draft, struct session *session, struct secret_page page,
+                     const struct secret_reader *readers, size_t reader_count)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct secret secret = draft->secret;
@@ -59,7 +59,7 @@ static void sign_page(const struct draft *draft, struct session *session, struct
     bool is_sealed = secret_seal(&secret, &draft->value, &sealing, &arena);
     sodium_memzero(&sealing, sizeof sealing);
     assert(is_sealed); // secret_nodes_find() has left out unusable keys
-    sign_secret(&session->signer, &secret, session_add(session));
+    return sign_secret(&session->signer, &secret, session_add(session));
 }
 
 static int draft_sign(struct draft *draft, struct session *session)
@@ -69,7 +69,6 @@ static int draft_sign(struct draft *draft, struct session *session)
     CLEANUP(wipe_key) struct dh_secret own = keystore_decryption_key(&session->signer.key);
     struct secret_reader readers[SECRET_NODE_COUNT_MAX + 1] = {
         {session->signer.operator_->id, dh_public_of(&own)}};
-    RETURN_IF_ERROR(sign_check_incarnation(draft->name.text, draft->secret.incarnation));
     if (draft->secret.version > INT64_MAX)
         return print_failure("secret %s has used up its version numbers; choose another name",
                              draft->name.text);
@@ -84,7 +83,7 @@ static int draft_sign(struct draft *draft, struct session *session)
         size_t count = 1;
         for (; next < end && secret_page_covers(page, &next->node->id); next++)
             readers[count++] = (struct secret_reader){next->node->id, next->node->runner_key};
-        sign_page(draft, session, page, readers, count);
+        RETURN_IF_ERROR(sign_page(draft, session, page, readers, count));
     }
     return COMMAND_DONE;
 }
