@@ -442,6 +442,17 @@ void table_job_mark_fallbacks(struct table_job *job)
     }
 }
 
+bool table_job_outlasts_signer(const struct table_record *record, int64_t wall_ms)
+{
+    if (record->kind != TABLE_RECORD_DELETE)
+        return record->is_live && !table_record_is_crafted(record->incarnation, wall_ms);
+    const struct table_record *first = record->job->records;
+    while (first && (first->kind != TABLE_RECORD_DELETE || !table_record_counts(first) ||
+                     table_record_is_crafted(first->incarnation, wall_ms)))
+        first = first->next;
+    return record == first;
+}
+
 struct table_record *table_job_find_surplus(struct table_job *job)
 {
     size_t counts[TABLE_RECORD_OUTLINE + 1] = {0};

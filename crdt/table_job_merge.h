@@ -88,6 +88,10 @@ void table_job_mark_fallbacks(struct table_job *job);
 // Hides the fallbacks among those instead.
 struct table_record *table_job_find_surplus(struct table_job *job);
 
+// Returns true if a revocation of its signer should list this record of a job or secret: it is in effect, or
+// is the deletion that takes effect once the crafted records are void. Only voiding those frees the name.
+bool table_job_outlasts_signer(const struct table_record *record, int64_t wall_ms);
+
 // What one key has of a job's records. The limits of a job apply to each key, so none can lock others out.
 struct table_job_own {
     size_t count;

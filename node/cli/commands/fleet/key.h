@@ -54,7 +54,11 @@ int key_put_setting(const struct command_line *line, const char *key, const char
 
 // Adds to the session the entries that list the records of `key` that are in effect. They must directly
 // precede a grant that changes the key's scope; unlisted records outside the new scope become invalid.
-int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key) WARN_UNUSED;
+int key_sign_kept(const struct command_line *line, struct session *session, struct key_root *root,
+                  const struct public_key *key) WARN_UNUSED;
+// Deletes, with the user's operator key, the jobs and secrets whose names `key` has used up. Call it before
+// listing the key's records. A failure is only printed, because it must not prevent a revocation.
+void key_replace_crafted(const struct command_line *line, struct session *session, const struct node_id *key);
 
 // Returns what a key with this scope may do, as words that follow "may". The caller frees the text.
 char *key_describe_scope(const struct scope *scope);

@@ -452,7 +452,7 @@ int key_grant(const struct command_line *line)
     RETURN_IF_ERROR(check_repeated(&granting));
     RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, command_line_has(line, "force"), &root));
     if (changes_scope(&granting))
-        RETURN_IF_ERROR(key_sign_kept(&granting.session, &root, &granting.entry.operator_.key));
+        RETURN_IF_ERROR(key_sign_kept(line, &granting.session, &root, &granting.entry.operator_.key));
     key_root_sign(&root, &granting.entry, session_add(&granting.session));
     RETURN_IF_ERROR(session_put(&granting.session));
     const struct node_id id = node_id_of(&granting.entry.operator_.key);

@@ -137,11 +137,13 @@ static void warn_if_expelled(const struct session *session)
             "this node was expelled, so no other node learns of this; repeat it on those that remain");
 }
 
-int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
+int key_sign_kept(const struct command_line *line, struct session *session, struct key_root *root,
+                  const struct public_key *key)
 {
     const struct node_id id = node_id_of(key);
     struct revocation list = {0};
     RETURN_IF_ERROR(check_view(session));
+    key_replace_crafted(line, session, &id);
     int status = revocation_gather(&session->client, &id, &list);
     if (status == COMMAND_DONE)
         revocation_sign(&list, key, root, session, true);
@@ -441,10 +443,11 @@ static bool adopt_briefly(struct revoking *revoking)
 }
 
 // Submits the revocation by itself, whatever adopting records the session holds.
-static int put_revocation(struct revoking *revoking)
+static int put_revocation(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     const size_t first = session->record_count;
+    key_replace_crafted(line, session, &revoking->id);
     RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
     const int status = put_records(session, first, session->record_count - first);
@@ -587,7 +590,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         is_complete = !revoking->is_revoked && adopt_briefly(revoking) && !revoking->has_postponed;
     }
     if (!revoking->is_revoked)
-        RETURN_IF_ERROR(put_revocation(revoking));
+        RETURN_IF_ERROR(put_revocation(line, revoking));
     revoking->may_ask = true;
     put_adopted(revoking);
     if (!is_complete) {

@@ -47,22 +47,20 @@ static void reply_header(struct api *api, uint64_t client, const struct record_i
 }
 
 // Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
-// are left out, since they expire quickly. So are crafted records that use up the incarnation numbers of a
-// name, which only becomes usable again if the revocation voids them. The deletion that then takes effect is
-// listed, because a node that joined later holds no earlier one.
-static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
+// are left out, since they expire quickly. With `crafted_only`, sends those that use up a name instead.
+static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer, bool crafted_only)
 {
-    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));) {
-        size_t deletion_count = 0;
+    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
-            if (!table_record_counts(record) || record->incarnation >= stamp_of_wall_ms(api->self->wall_ms))
+            if (!node_id_equal(&by, signer))
                 continue;
-            const bool is_kept = record->kind == TABLE_RECORD_DELETE ? !deletion_count++ : record->is_live;
-            if (is_kept && node_id_equal(&by, signer))
+            if (!crafted_only && table_job_outlasts_signer(record, api->self->wall_ms))
                 reply_header(api, client, &record->id, record);
+            if (crafted_only && record->is_live &&
+                table_record_is_crafted(record->incarnation, api->self->wall_ms))
+                api_reply_record(api, client, table_record_bytes(record));
         }
-    }
 }
 
 // Sends the ids of the signer's outlines that workers need, each with the header of its definition.
@@ -73,7 +71,7 @@ static void reply_outlines(struct api *api, uint64_t client, const struct node_i
         char name[NAME_JOB_SIZE];
         struct record_id id;
         table_job_get_name(job, name);
-        if (node_id_equal(&by, signer) && job->incarnation < stamp_of_wall_ms(api->self->wall_ms) &&
+        if (node_id_equal(&by, signer) && !table_record_is_crafted(job->incarnation, api->self->wall_ms) &&
             completions_may_reach_worker(api->ingest->sources, name) &&
             outlines_find(api->self, job, &id) == OUTLINES_VALID)
             reply_header(api, client, &id, job->active);
@@ -123,8 +121,10 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
     }
     if (request->chunks) {
         reply_transient(api, client, &signer);
+    } else if (request->crafted_only) {
+        reply_jobs(api, client, &signer, true);
     } else {
-        reply_jobs(api, client, &signer);
+        reply_jobs(api, client, &signer, false);
         reply_outlines(api, client, &signer);
         reply_nodes(api, client, &signer);
         reply_revocations(api, client, &signer);
