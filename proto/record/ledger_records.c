@@ -186,6 +186,28 @@ static int ledger_decode(const struct codec_record *record, struct bytes body, s
     return outcome;
 }
 
+struct bytes ledger_slice(struct bytes body, size_t first, size_t last)
+{
+    enum { ITEM_TAG = 1 << 3 | 2, LENGTH_BITS_MAX = 28 }; // field 1, with a varint length
+    struct reader reader = reader_of(body);
+    struct bytes from = body;
+    for (size_t i = 0; i <= last; i++) {
+        size_t size = 0;
+        uint8_t byte = 0x80;
+        if (i == first)
+            from = reader.rest;
+        const uint8_t tag = reader_u8(&reader);
+        for (unsigned shift = 0; byte & 0x80 && shift < LENGTH_BITS_MAX; shift += 7) {
+            byte = reader_u8(&reader);
+            size |= (size_t)(byte & 0x7f) << shift;
+        }
+        (void)reader_bytes(&reader, size);
+        if (tag != ITEM_TAG || byte & 0x80 || reader.failed)
+            return (struct bytes){0};
+    }
+    return bytes_of(from.data, from.size - reader.rest.size);
+}
+
 // Defines the codec table for a list of `item`s.
 #define LEDGER_LIST_TABLE(item, ITEM)                                                                        \
     static const struct codec_field ITEM##S_FIELDS[] = {CODEC_PARTS(                                         \

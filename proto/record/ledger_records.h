@@ -274,4 +274,8 @@ enum {
     LEDGER_SPAN_MS = 10 * 1000,    // the runs of a frequent job share a record between two multiples of this
 };
 
+// Returns the part of a record's body that holds the items `first` to `last`, which is a valid body itself.
+// Returns nothing if there are fewer items, or if anything else precedes them.
+struct bytes ledger_slice(struct bytes body, size_t first, size_t last);
+
 #endif

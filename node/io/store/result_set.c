@@ -41,9 +41,16 @@ int result_set_digest(struct result_set *set, uint64_t *digest)
     return outcome;
 }
 
-// Loads and decodes a ledger record. Leaves `*ret_packet` NULL if the record has been deleted.
-static int fetch(struct result_set *set, int64_t ledger, struct decoded_record **ret_packet)
+// Loads the ledger record of reference `at`, and decodes the items that this and the adjacent references
+// name. Leaves `*ret_packet` NULL if the record has been deleted.
+static int fetch(struct result_set *set, size_t at, struct decoded_record **ret_packet)
 {
+    const int64_t ledger = set->references[at].ledger;
+    size_t first = SIZE_MAX, last = 0;
+    for (; at < set->count && set->references[at].ledger == ledger; at++) {
+        first = MIN_OF(first, (size_t)set->references[at].position);
+        last = MAX_OF(last, (size_t)set->references[at].position);
+    }
     int outcome;
     sqlite3_stmt *statement = database_prepare(
         set->database, "SELECT id, envelope FROM ledger WHERE row = ?1", SQL_VALUES(SQL_NUMBER(ledger)));
@@ -56,7 +63,7 @@ static int fetch(struct result_set *set, int64_t ledger, struct decoded_record *
     if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
-    *ret_packet = ok ? decoded_record_new(&envelope, &id) : NULL;
+    *ret_packet = ok ? decoded_record_new_part(&envelope, &id, first, last) : NULL;
     return *ret_packet ? 0 : STORE_CORRUPT;
 }
 
@@ -85,9 +92,9 @@ int result_set_finish(struct result_set *set, int outcome)
             decoded_record_release(record);
             record = NULL;
             ledger = reference->ledger;
-            outcome = fetch(set, ledger, &record);
+            outcome = fetch(set, i, &record);
         }
-        if (outcome || !record || (size_t)reference->position >= record->items.count)
+        if (outcome || !record || (size_t)reference->position >= record->first_index + record->items.count)
             continue;
         struct event_row row;
         decoded_record_row(record, (size_t)reference->position, &row);
