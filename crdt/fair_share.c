@@ -20,11 +20,13 @@ const struct share_table SHARE_EVENTS =
 const struct share_table SHARE_JOBS = TABLE(
     LIMIT_JOB_COUNT_MAX, 64, "the job table",
     "remove secrets or jobs (wildcards count most), or wait for run requests and one-off work to expire");
-const struct share_table SHARE_TRIGGERS = // the grant sets the budget of these two
+const struct share_table SHARE_TRIGGERS = // the grant sets the budget of these three
     TABLE(0, 0, "triggers",
-          "remove jobs, shards or patterns in `after`, or raise `katydid key grant NAME --triggers`");
+          "remove jobs or patterns in `after`, or raise `katydid key grant NAME --triggers`");
 const struct share_table SHARE_PACE =
     TABLE(0, 0, "runs per second", "wait, or raise `katydid key grant NAME --triggers`");
+const struct share_table SHARE_WAITING =
+    TABLE(0, 0, "waiting runs", "wait, cancel some, or raise `katydid key grant NAME --triggers`");
 const struct share_table SHARE_DIRECTORY =
     TABLE(12288, 32, "the node directory", "expel unused nodes, or replace the key");
 const struct share_table SHARE_ZONES =

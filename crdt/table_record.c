@@ -239,7 +239,7 @@ uint32_t table_record_weigh(const struct table_record_fields *fields)
         for (size_t k = 0; k < trigger->job_count; k++)
             weight += strpbrk(trigger->jobs[k], "*?") ? PATTERN_WEIGHT : 1;
     }
-    return weight ? weight * MAX_OF(definition->fanout.count, 1U) : !transient_is_job(definition->name);
+    return weight ? weight : !transient_is_job(definition->name);
 }
 
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,

@@ -4,7 +4,7 @@
 
 #include "crdt/scope_match.h"
 
-enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, BURST_S = 2 };
+enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, BURST_S = 2, WAITING_FACTOR = 16 };
 
 struct charge {
     struct tree_node by_owner; // must be the first member
@@ -45,6 +45,10 @@ void table_shares_clear(struct table_shares *shares)
     share_deinit(&shares->superseded);
     share_deinit(&shares->triggers);
     share_deinit(&shares->recent_runs);
+    for (size_t i = 0; i < TABLE_SHARES_WORK_COUNT; i++) {
+        share_deinit(&shares->waiting[i]);
+        share_deinit(&shares->census[i]);
+    }
 }
 
 // name_glob() compares each byte from a wildcard on with at most each byte of a name. Charging for those
@@ -190,11 +194,62 @@ bool table_shares_must_wait(const struct table_shares *shares, const struct auth
     return used.count && share_reaches(used, (struct share_amount){.count = BURST_S * limit_of(log, key)});
 }
 
-void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log)
+void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census)
 {
+    for (size_t i = 0; ends_census && i < TABLE_SHARES_WORK_COUNT; i++) {
+        share_deinit(&shares->waiting[i]);
+        shares->waiting[i] = shares->census[i];
+        shares->census[i] = (struct share_accounts){0};
+    }
     for (size_t i = shares->recent_runs.count; i-- > 0;) {
         const struct share_account account = shares->recent_runs.items[i];
         const uint64_t count = MIN_OF(account.used.count, limit_of(log, &account.owner.id));
         share_release(&shares->recent_runs, &account.owner.id, (struct share_amount){.count = count});
     }
+}
+
+void table_shares_count(struct table_shares *shares, const struct node_id *key, uint64_t pending_count,
+                        uint64_t task_count)
+{
+    const struct share_owner owner = {*key, SHARE_RESTRICTED};
+    if (task_count)
+        share_charge(&shares->census[TABLE_SHARES_TASKS], &owner, (struct share_amount){.count = task_count});
+    if (pending_count > task_count)
+        share_charge(&shares->census[TABLE_SHARES_RUNS], &owner,
+                     (struct share_amount){.count = pending_count - task_count});
+}
+
+static bool is_full(const struct share_accounts *waiting, const struct authority_log *log,
+                    const struct node_id *key)
+{
+    return share_reaches(share_used(waiting, key),
+                         (struct share_amount){.count = WAITING_FACTOR * limit_of(log, key)});
+}
+
+bool table_shares_is_crowded(const struct table_shares *shares, const struct authority_log *log,
+                             const struct node_id *key)
+{
+    return is_full(&shares->waiting[TABLE_SHARES_RUNS], log, key);
+}
+
+bool table_shares_admit_tasks(struct table_shares *shares, const struct authority_log *log,
+                              const struct node_id *key, const struct spread *spread)
+{
+    if (!spread_is_at_once(spread->kind))
+        return true;
+    if (table_shares_must_wait(shares, log, key) || is_full(&shares->waiting[TABLE_SHARES_TASKS], log, key))
+        return false;
+    table_shares_add_runs(shares, log, key, spread->count);
+    return true;
+}
+
+const struct share_table *table_shares_find_used_up(const struct table_shares *shares,
+                                                    const struct authority_log *log,
+                                                    const struct node_id *key)
+{
+    if (table_shares_is_used_up(shares, key))
+        return &SHARE_JOBS;
+    if (table_shares_is_crowded(shares, log, key) || is_full(&shares->waiting[TABLE_SHARES_TASKS], log, key))
+        return &SHARE_WAITING;
+    return table_shares_must_wait(shares, log, key) ? &SHARE_PACE : NULL;
 }

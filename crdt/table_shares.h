@@ -10,17 +10,24 @@
 // A key whose jobs have limits also has a share of the scheduler, which is one number of its grant. Its jobs
 // may have that many triggers, and it may make that many runs due per second on each node. The first bounds
 // the work for one cause; the second how fast causes follow each other, also where no command runs.
+// The same number bounds what its runs hold in memory while they wait.
 #ifndef CRDT_TABLE_SHARES_H
 #define CRDT_TABLE_SHARES_H
 
 #include "crdt/fair_share.h"
 #include "crdt/table_record.h"
+#include "proto/record/spread_settings.h"
+
+// The two are counted apart, so that runs which wait to be split into tasks cannot block each other.
+enum table_shares_work { TABLE_SHARES_RUNS, TABLE_SHARES_TASKS, TABLE_SHARES_WORK_COUNT };
 
 struct table_shares {
     struct share_accounts live, superseded;
-    struct share_accounts in_use;        // `live` without the obsolete run requests
-    struct share_accounts triggers;      // the weights of the live definitions
-    struct share_accounts recent_runs;   // a leaky bucket for each key
+    struct share_accounts in_use;      // `live` without the obsolete run requests
+    struct share_accounts triggers;    // the weights of the live definitions
+    struct share_accounts recent_runs; // a leaky bucket for each key
+    // What waits in memory, by the last complete census and by the one in progress
+    struct share_accounts waiting[TABLE_SHARES_WORK_COUNT], census[TABLE_SHARES_WORK_COUNT];
     struct tree charged;                 // each owner's records, in the order in which it would lose them
     struct share_amount budget, ceiling; // constant, except in tests
 };
@@ -55,6 +62,22 @@ void table_shares_add_runs(struct table_shares *shares, const struct authority_l
 // refused.
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
                             const struct node_id *key);
-void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log);
+// Call once a second. `ends_census` says that all waiting work has been counted since it was last true.
+void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census);
+
+// Adds one job to the census: its attempts that wait here, tasks included, and the tasks of its open runs.
+void table_shares_count(struct table_shares *shares, const struct node_id *key, uint64_t pending_count,
+                        uint64_t task_count);
+// Returns true if so many of the key's runs wait that a job with a waiting run may claim no further one.
+bool table_shares_is_crowded(const struct table_shares *shares, const struct authority_log *log,
+                             const struct node_id *key);
+// Counts the tasks of a run towards the key's pace. Returns false instead if the run must wait before it is
+// split. Batches and rollouts claim only a few tasks at a time, and always pass.
+bool table_shares_admit_tasks(struct table_shares *shares, const struct authority_log *log,
+                              const struct node_id *key, const struct spread *spread);
+// Returns the first of the key's shares that it has used up, or NULL.
+const struct share_table *table_shares_find_used_up(const struct table_shares *shares,
+                                                    const struct authority_log *log,
+                                                    const struct node_id *key);
 
 #endif

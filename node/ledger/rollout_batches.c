@@ -130,3 +130,14 @@ uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread 
         return parts->canary_count - rollout->tasks.ok_count;
     return MAX_OF(parts->batch_count ? parts->batch_count : count * parts->batch_percent / 100, 1U);
 }
+
+size_t rollout_count_tasks(const struct attempt_table *table)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < table->count; i++)
+        if (attempts_find_fanout(&table->items[i]))
+            for (const struct attempts_row *task = NULL;
+                 (task = attempts_next_task(table, &table->items[i].key, task));)
+                count++;
+    return count;
+}

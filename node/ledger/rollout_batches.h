@@ -56,4 +56,7 @@ bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts
 // succeed, or else the configured batch size.
 uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count);
 
+// Counts the tasks, ended or not, of the fan-out runs that this node has in progress.
+size_t rollout_count_tasks(const struct attempt_table *table);
+
 #endif

@@ -18,6 +18,12 @@ enum spread_kind {
     SPREAD_TASKS,   // `katydid submit`: the tasks of a list (task_list.h), each started when a node has room
 };
 
+// Returns true if a run of this kind claims all its tasks when it begins.
+static inline bool spread_is_at_once(enum spread_kind kind)
+{
+    return kind == SPREAD_NODES || kind == SPREAD_SHARDS;
+}
+
 enum { SPREAD_COUNT_MAX = 256 };
 
 struct spread {

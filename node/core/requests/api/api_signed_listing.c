@@ -3,7 +3,6 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
-#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "crdt/record_queue.h"

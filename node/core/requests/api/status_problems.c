@@ -407,11 +407,10 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
 {
     const struct table_shares *jobs = &api->self->table.shares;
     const struct share_accounts *nodes = &api->self->directory.shares;
+    const struct share_table *table;
     for (size_t i = 0; i < jobs->live.count; i++)
-        if (table_shares_is_used_up(jobs, &jobs->live.items[i].owner.id))
-            report_key(api, &SHARE_JOBS, &jobs->live.items[i].owner.id, found);
-        else if (table_shares_must_wait(jobs, &api->self->authority, &jobs->live.items[i].owner.id))
-            report_key(api, &SHARE_PACE, &jobs->live.items[i].owner.id, found);
+        if ((table = table_shares_find_used_up(jobs, &api->self->authority, &jobs->live.items[i].owner.id)))
+            report_key(api, table, &jobs->live.items[i].owner.id, found);
     for (size_t i = 0; i < nodes->count; i++)
         if (share_is_used_up(nodes, &nodes->items[i].owner.id, SHARE_DIRECTORY.budget))
             report_key(api, &SHARE_DIRECTORY, &nodes->items[i].owner.id, found);

@@ -28,6 +28,7 @@
 #include "node/core/scheduling/triggers/interval_fill_in.h"
 #include "node/core/scheduling/triggers/triggers.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/rollout_batches.h"
 
 enum {
     INTERVAL_MS = 1000,
@@ -159,6 +160,8 @@ static void maintain_job(struct core *core, struct job *job)
     task_changes_apply(&core->schedule, job);
     schedule_expire(&core->schedule, job);
     fanout_advance(&core->schedule, job);
+    table_shares_count(&core->self.table.shares, &job->spec.signer, job->pending.count,
+                       spread_is_at_once(job->spec.fanout_kind) ? rollout_count_tasks(&job->attempts) : 0);
     schedule_send_definition(&core->schedule, job);
     core->round.is_busy = core->round.is_busy || is_job_busy(core, job);
     if (job->row && has_expired_terms(core, job))
@@ -231,7 +234,7 @@ static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     stall_detection_tick(core);
-    table_shares_pass_second(&core->self.table.shares, &core->self.authority);
+    table_shares_pass_second(&core->self.table.shares, &core->self.authority, !core->round.is_open);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     reconciler_survey(&core->ingest);

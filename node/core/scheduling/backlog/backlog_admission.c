@@ -81,19 +81,18 @@ static int64_t in_line_ms(const struct pass *pass, const struct backlog_row *row
 // --- outcomes ---
 
 // Counts a run towards its key's pace, together with the runs that its outcome will make due.
-static void charge(const struct pass *pass, uint32_t task_count)
+static void charge(const struct pass *pass)
 {
     struct self *self = pass->schedule->self;
     table_shares_add_runs(&self->table.shares, &self->authority, &pass->job->spec.signer,
-                          MAX_OF(task_count, 1U) +
-                              completions_count_own_downstream(pass->schedule->sources, pass->job));
+                          1 + completions_count_own_downstream(pass->schedule->sources, pass->job));
 }
 
 static struct decision close_row(const struct pass *pass, const struct backlog_row *row,
                                  enum ledger_status status, const char *reason)
 {
     restore(pass, row);
-    charge(pass, 1);
+    charge(pass);
     schedule_close(pass->schedule, pass->job, &row->key, status, reason);
     return leaves(BACKLOG_DROPPED);
 }
@@ -137,8 +136,7 @@ static struct decision claim(struct pass *pass, const struct backlog_row *row)
 {
     const struct backlog_source *source = source_of(pass->schedule, row);
     restore(pass, row);
-    const struct definition *definition = jobs_definition(pass->schedule->jobs, pass->job);
-    charge(pass, definition->batch.count ? 1 : definition->fanout.count);
+    charge(pass);
     if (source->claim)
         source->claim(pass->schedule, pass->job, row);
     else
@@ -251,11 +249,12 @@ static bool awaits_records(const struct pass *pass, const struct backlog_item *i
 static enum reason_code why_waiting(const struct pass *pass, const struct backlog_row *row)
 {
     const struct backlog_source *source = source_of(pass->schedule, row);
+    const struct self *self = pass->schedule->self;
     if (!schedule_can_claim(pass->schedule, pass->job))
         return REASON_WAITS_FOR_NODE;
     if (pass->state && pass->job->pending.count && pass->job->pending.items[0].parked_for)
         return REASON_WAITS_FOR_NODE;
-    if (pass->schedule->self->wall_ms < row->not_before_ms)
+    if (self->wall_ms < row->not_before_ms)
         return REASON_WAITS_FOR_TIME;
     if (source->is_durable && (pass->job->suspension || pass->job->spec.is_paused))
         return REASON_WAITS_FOR_RESUME;
@@ -264,6 +263,9 @@ static enum reason_code why_waiting(const struct pass *pass, const struct backlo
         return jobs_pause_holds(pass->job, stamp_wall_ms(row->stamp)) ? REASON_WAITS_FOR_TURN : REASON_NONE;
     if (!pass->lane->budget)
         return REASON_WAITS_FOR_RATE;
+    if (pass->job->pending.count &&
+        table_shares_is_crowded(&self->table.shares, &self->authority, &pass->job->spec.signer))
+        return REASON_WAITS_FOR_TURN;
     if (pass->state && !source->claims_early &&
         !concurrency_has_room(pass->schedule, pass->job, stamp_wall_ms(row->stamp)))
         return REASON_WAITS_FOR_TURN;

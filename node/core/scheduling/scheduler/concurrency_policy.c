@@ -150,7 +150,10 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
         return DEFINITION_BUSY_QUEUE;
     if (pending->progress.caused_ms && busy == DEFINITION_BUSY_DEFAULT && !job->spec.is_service)
         return DEFINITION_BUSY_QUEUE;
-    if (!pending->progress.caused_ms && count_before(job, pending) > SCHEDULE_QUEUE_MAX)
+    const bool is_crowded =
+        table_shares_is_crowded(&schedule->self->table.shares, &schedule->self->authority, &job->spec.signer);
+    if (!pending->progress.caused_ms &&
+        count_before(job, pending) > (is_crowded && pending->cause != FRAME_QUEUED ? 0 : SCHEDULE_QUEUE_MAX))
         return DEFINITION_BUSY_SKIP;
     bool waits =
         pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||

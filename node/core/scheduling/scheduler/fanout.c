@@ -621,6 +621,10 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING &&
         !awaits_only_reboots(&fanout, current))
         return;
+    if (!fanout.rollout.tasks.count && !is_cancelled && !find_stop_reason(&fanout).packed[0] &&
+        !table_shares_admit_tasks(&schedule->self->table.shares, &schedule->self->authority,
+                                  &job->spec.signer, &fanout.parts))
+        return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))
         write_result(&fanout, fanout.rollout.tasks.failed_count ? LEDGER_FAILED : LEDGER_MISSED,
