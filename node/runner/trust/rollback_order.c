@@ -1,7 +1,10 @@
 // rollback_order.c - orders the definitions and deletions of one name, and keeps the highest of each key.
 #include "node/runner/trust/rollback_guard.h"
 
+#include <sodium.h>
 #include <string.h>
+
+#include "node/os/process_log.h"
 
 int rollback_compare(const struct rollback_definition *a, const struct rollback_definition *b)
 {
@@ -37,8 +40,15 @@ static struct rollback_definition *find_place(struct rollback_entry *entry, cons
         if (rollback_compare(&entry->fallbacks[i], &entry->fallbacks[lowest]) < 0)
             lowest = i;
     }
-    if (entry->fallback_count == ROLLBACK_FALLBACK_COUNT_MAX)
+    if (entry->fallback_count == ROLLBACK_FALLBACK_COUNT_MAX) {
+        char id[2 * HASH_SIZE + 1];
+        sodium_bin2hex(id, sizeof id, entry->fallbacks[lowest].by.id.b, HASH_SIZE);
+        process_log(EFFECT_WARNING,
+                    "over %d keys have changed one job or secret, so the runner forgets its changes up to "
+                    "record %.16s; if you revoke all later keys, edit or remove it again",
+                    ROLLBACK_FALLBACK_COUNT_MAX, id);
         return &entry->fallbacks[lowest];
+    }
     *APPEND(entry->fallbacks, entry->fallback_count, entry->fallback_capacity) =
         (struct rollback_definition){0};
     return &entry->fallbacks[entry->fallback_count - 1];
