@@ -224,5 +224,7 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
     } else if (!table_record_read(&envelope, &arena, &fields) && kind_of(&fields)) {
         seen_raise(seen, seen_key((enum seen_kind)kind_of(&fields), fields.namespace_name, fields.name),
                    fields.stamp);
+        if (kind_of(&fields) == SEEN_MANUAL_RUN && fields.body.request.target_count)
+            seen_raise(seen, seen_key(SEEN_PINNED_RUN, fields.namespace_name, fields.name), fields.stamp);
     }
 }

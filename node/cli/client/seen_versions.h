@@ -27,6 +27,7 @@ enum seen_kind { // the numbers are part of the file's format
     // By name, the highest incarnation that the user has signed, even if no agent has confirmed the record
     SEEN_OWN_JOB = 11,
     SEEN_OWN_SECRET = 12,
+    SEEN_PINNED_RUN = 13, // a manual run that names its nodes, other than a retry
 };
 
 struct seen_versions;

@@ -4,21 +4,26 @@
 // (retry_cause.c), and which of its tasks are to run again (retry_tasks.c).
 #include "node/cli/commands/jobs/retry.h"
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_data.h"
 #include "node/cli/client/run_ref.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
+#include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
@@ -84,12 +89,59 @@ static int check_job(const struct repeat *repeat, const char *named)
     return COMMAND_DONE;
 }
 
+// Returns true if the signed schedule has had a due time since the Unix time `since_ms`.
+static bool was_due_since(const struct definition *job, int64_t since_ms)
+{
+    struct preview preview;
+    int64_t due_ms;
+    if (preview_open_definition(job, NULL, &preview, &(struct preview_error){0}))
+        return false;
+    const bool was_due = preview_next(&preview, since_ms, &due_ms) && due_ms <= clock_wall_ms();
+    preview_close(&preview);
+    return was_due;
+}
+
+// Returns true if the agent may be passing off a run on named nodes as one that could run on any. That is so
+// if the job has no schedule for it, or if no signature shows a cause after the user's own run of that kind.
+static bool may_be_widened(const struct repeat *repeat)
+{
+    const struct definition *job = &repeat->session.view.signed_.definition;
+    const struct seen_versions *seen = repeat->session.trust.seen;
+    const uint64_t pinned = seen_get(seen, seen_key(SEEN_PINNED_RUN, job->namespace_name, job->name));
+    const uint64_t manual = seen_get(seen, seen_key(SEEN_MANUAL_RUN, job->namespace_name, job->name));
+    if (repeat->is_calendar && !due_count_calendars(job) && !due_count_kind(job, DEFINITION_EVERY))
+        return true;
+    return pinned && pinned == manual && pinned > MAX_OF(repeat->old.stamp, repeat->event_stamp) &&
+           !(repeat->is_calendar && was_due_since(job, stamp_wall_ms(pinned)));
+}
+
+// Shows the nodes of the request, and asks.
+static int pass_targets(struct repeat *repeat)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    const struct run_request *request = &repeat->request;
+    struct gate_origin origin = {.author = "a cause that names no node", .is_unproven = true};
+    RETURN_IF_ERROR(nodes_load(&repeat->session));
+    snprintf(origin.subject, sizeof origin.subject, "a run of %s", repeat->job);
+    for (size_t i = 0; i < request->target_count; i++) {
+        const struct directory_node *node = directory_find(&repeat->session.directory, &request->targets[i]);
+        buffer_add_format(&text, "  node      %s (%s)\n", node ? node->name : "unknown",
+                          print_hex(&request->targets[i], sizeof *request->targets).text);
+    }
+    if (!request->target_count)
+        buffer_add_format(&text, "  node      any that %s selects\n", repeat->job);
+    origin.id.hash = hash_tagged("katydid-retry-nodes", buffer_view(&text));
+    return gate_pass(repeat->session.signer.line, &origin, buffer_view(&text));
+}
+
 // The agent lists the tasks, so it could add nodes to those that the user or the old request has named.
 static int check_targets(struct repeat *repeat, const char *only)
 {
     const struct run_request *request = &repeat->request, *old = &repeat->old;
     const bool is_listed = old->target_count || transient_has_prefix(request->name, TRANSIENT_EXEC_LISTED);
     const struct directory_node *named = NULL;
+    if (!only && !is_listed && may_be_widened(repeat))
+        return pass_targets(repeat);
     if (only) {
         RETURN_IF_ERROR(nodes_load(&repeat->session));
         RETURN_IF_ERROR(nodes_find(&repeat->session, only, &named));

@@ -19,6 +19,8 @@ struct repeat {
     struct run_request request;
     const char **context, **variables; // those of the request, in `arena`
     bool has_node_inputs;              // each node has its own inputs, and so needs its own request
+    bool is_calendar;                  // the agent says that the schedule has started the run
+    uint64_t event_stamp;              // of the verified event of that run, or 0
     struct run_request old;            // the request of that run, or zero
     struct node_id *targets, *done;    // owned
     size_t target_count, target_capacity, done_count, done_capacity;

@@ -107,6 +107,7 @@ static int copy_event(struct repeat *repeat, struct bytes record)
             "the event of that run is from %s, and the agent lacks its revocation or another change "
             "that you have seen; use another peer",
             by ? by->name : node->name);
+    repeat->event_stamp = event.stamp;
     add_due(repeat, stamp_wall_ms(event.stamp));
     add_context(repeat, "KATYDID_EVENT", name);
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
@@ -420,6 +421,7 @@ int retry_cause_copy(struct repeat *repeat)
     }
     if (run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&
         run->root.time_ms == run->due_ms) {
+        repeat->is_calendar = true;
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
     }
