@@ -302,6 +302,14 @@ void table_record_definition(const struct table_record *record, struct arena *ar
     assert(outcome == 0);
 }
 
+struct definition table_record_as_definition(const struct table_record *record, struct arena *arena)
+{
+    struct definition definition = {0};
+    if (record && record->kind == TABLE_RECORD_DEFINITION)
+        table_record_definition(record, arena, &definition);
+    return definition;
+}
+
 bool table_record_outline(const struct table_record *record, const struct authority_log *log,
                           struct buffer *out)
 {

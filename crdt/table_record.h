@@ -108,6 +108,8 @@ struct node_id table_record_signer(const struct table_record *record);
 
 // These decode the full body of a stored record. Pointers in the result are valid as long as the arena.
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret);
+// Returns a zeroed definition if `record` is NULL or of another kind.
+struct definition table_record_as_definition(const struct table_record *record, struct arena *arena);
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret);
 void table_record_run_request(const struct table_record *record, struct arena *arena,
                               struct run_request *ret);

@@ -95,15 +95,11 @@ static bool has_active_trigger(const struct job *job)
     return job->events.awaits_boot || job->spec.has_alert_trigger;
 }
 
-static bool has_open_runs(const struct job *job)
-{
-    return job->pending.count || job->run_count || job->has_open_fanout || job->open;
-}
-
 // Returns for how long the job needs no housekeeping, unless jobs_wake() is called.
 static uint64_t rest_ms(const struct core *core, const struct job *job)
 {
-    if (has_active_trigger(job) || has_open_runs(job) || evidence_may_improve(job))
+    const bool has_open_runs = job->pending.count || job->run_count || job->has_open_fanout || job->open;
+    if (has_active_trigger(job) || has_open_runs || evidence_may_improve(job))
         return 0;
     // Jobs that were woken together spread out again
     return MIN_OF(health_report_rest_ms(&core->schedule, job),

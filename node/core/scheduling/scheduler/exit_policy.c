@@ -49,9 +49,7 @@ static void load_policy(const struct schedule *schedule, const struct job *job, 
     const struct table_record *record =
         table_find_record(&schedule->self->table, &(struct record_id){run->start.definition});
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition = {0};
-    if (record && record->kind == TABLE_RECORD_DEFINITION)
-        table_record_definition(record, &arena, &definition);
+    const struct definition definition = table_record_as_definition(record, &arena);
     set_policy(schedule, run, &definition);
     run->is_service |= job && job->spec.is_service; // it then counts as outdated
     if (!job && run->started_ms &&

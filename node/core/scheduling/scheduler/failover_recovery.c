@@ -216,10 +216,7 @@ static bool is_at_most_once(const struct schedule *schedule, const struct hash *
 {
     const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){*id});
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition = {0};
-    if (record && record->kind == TABLE_RECORD_DEFINITION)
-        table_record_definition(record, &arena, &definition);
-    return definition.guarantee == DEFINITION_AT_MOST_ONCE;
+    return table_record_as_definition(record, &arena).guarantee == DEFINITION_AT_MOST_ONCE;
 }
 
 // Returns true if an attempt that may have run can be claimed again. After an edit that adds or removes the

@@ -220,11 +220,8 @@ static void stop_if_service(struct schedule *schedule, const struct frame *frame
     char name[NAME_JOB_SIZE];
     const struct table_record *record = find_definition(schedule, frame, name);
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition = {0};
-    if (!record || frame->kind != FRAME_RUNNING)
-        return;
-    table_record_definition(record, &arena, &definition);
-    if (definition_is_service(&definition))
+    const struct definition definition = table_record_as_definition(record, &arena);
+    if (frame->kind == FRAME_RUNNING && definition_is_service(&definition))
         runs_signal(schedule->runs, &(struct run){.id = frame->run}, FRAME_TERM);
 }
 
@@ -236,11 +233,10 @@ static struct run *adopt_retired(struct schedule *schedule, const struct frame *
     char name[NAME_JOB_SIZE];
     const struct table_record *record = find_definition(schedule, frame, name);
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition = {0};
+    const struct definition definition = table_record_as_definition(record, &arena);
     struct attempts_key key;
     if (!record)
         return NULL;
-    table_record_definition(record, &arena, &definition);
     struct job stand_in = {.name = name, .incarnation = record->incarnation, .former = &definition};
     if (!find_key(schedule, &stand_in, frame, &key)) {
         stop_if_service(schedule, frame);
