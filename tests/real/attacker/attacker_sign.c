@@ -59,6 +59,8 @@ static struct definition definition_of(char **words)
     static struct label where;
     if (sscanf(slash + 1, "%63[^,],%63[^=]=%63s", definition.name, where.key, where.value) == 3)
         definition.where = (struct labels){&where, 1};
+    if (getenv("ATTACKER_LAST_INCARNATION"))
+        definition.incarnation = INT64_MAX;
     definition.is_upgrade = getenv("ATTACKER_UPGRADE_FLAG") != NULL;
     if (getenv("ATTACKER_EDIT_WITH_INPUT")) { // claims to be an edit, but names no base
         definition.version = 2;

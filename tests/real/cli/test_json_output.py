@@ -10,7 +10,7 @@ import fleet_case
 # In this order, on one node. USER selects the current user, and HERE is a scratch folder.
 COMMANDS = """
 version; schema; next @daily; service show systemd; status; status --node; doctor
-members; clock; clock trust; voters; default-user; min-version; key log; key rotate root; label one a=b; label '*' c=d; role one peer; drain --now; drain --undo
+members; clock; clock trust; voters; default-user; min-version; key log; key rotate root --accept all; label one a=b; label '*' c=d; role one peer; drain --now; drain --undo
 invite --uses 2; invite --list; invite --revoke; queue; queue --set fifo; key list; key request ann --out HERE/ann; key passwd --remove
 secret list; secret set KEY --from-file HERE/jobs.yaml; secret list; secret sync; secret rm KEY; jobs; runs; batches; timeline
 check HERE/jobs.yaml --clash 1; apply USER HERE/jobs.yaml --dry-run; apply USER HERE/jobs.yaml; jobs; graph; owner a; next b

@@ -1,6 +1,8 @@
 # test_fair_shares.py - whoever fills a shared table is refused and named, and the others go on.
 import os
+import time
 
+import control
 import fleet
 import fleet_case
 from webhook import post
@@ -46,8 +48,9 @@ class Shares(fleet_case.FleetCase):
         self.start()
         node, guest = self.node, (*self.guest, *fleet.USER)
         self.apply(["after: main/x*"] * 31)
-        for options in ("--after", "main/x*"), ("--every", "1h", "--shards", "9"):
-            self.assertIn("--triggers", node.run("add", "lab/more", *guest, *options, "--", "true", status=fleet.FAILED).stderr)
+        self.assertIn("--triggers", node.run("add", "lab/more", *guest, "--after", "main/x*", "--", "true", status=fleet.FAILED).stderr)
+        node.run("add", "lab/wide", *guest, "--daily", "03:00", "--shards", "256", "--", "true")
+        node.run("rm", "lab/wide")
         node.run("key", "grant", "guest", "--triggers", "1024")
         node.run("add", "lab/more", *guest, "--after", "main/x*", "--", "true")
         node.run("key", "grant", "guest", "--triggers", "1000")
@@ -69,6 +72,26 @@ class Shares(fleet_case.FleetCase):
         self.assertFalse(node.ended("lab/j0", "ok"))
         node.run("key", "grant", "guest", "--triggers", "1000")
         fleet.wait_until(lambda: node.ended("lab/j0", "ok"), 30, "the waiting run starts")
+
+    def test_waiting_tasks(self):
+        self.start()
+        node = self.node
+        node.run("key", "grant", "guest", "--slots", "1")
+        for name, shards, seconds in ("wide", "48", "999"), ("next", "2", "0"), ("dropped", "2", "0"):
+            node.run("add", f"lab/{name}", *self.guest, *fleet.USER, "--shards", shards, "--", "sleep", seconds)
+        node.run("run", "lab/wide")
+        fleet.wait_until(lambda: control.count(node, "queued"), 30, "its tasks wait")
+        time.sleep(1.1)  # they count towards the pace until the next second
+        node.run("key", "grant", "guest", "--triggers", "3")
+        self.expect("key guest", "waiting runs")
+        for name in "next", "dropped":
+            node.run("run", f"lab/{name}")
+        node.run("cancel", "lab/dropped")
+        fleet.wait_until(lambda: node.ended("lab/dropped", "cancelled"), 30, "a run without tasks is cancelled")
+        self.assertLessEqual(control.count(node, "queued"), 48)
+        node.run("cancel", "lab/wide")
+        node.run("key", "grant", "guest", "--triggers", "1000")
+        fleet.wait_until(lambda: node.ended("lab/next", "ok"), 30, "the waiting run gets its tasks")
 
     def test_wildcards(self):
         self.start()

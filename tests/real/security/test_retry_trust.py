@@ -10,7 +10,7 @@ import fleet
 import fleet_case
 
 MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
-LAST_TASK = 628  # proto/local/control_fields.h
+LAST_TASK, DUE, ROOT_TIME, CAUSE_FIELDS = 628, 3, 210, (19, 20, 211, 1203)  # proto/local/control_fields.h
 
 
 def relay(source, target, old=b"", new=b""):
@@ -98,6 +98,25 @@ class Retry(fleet_case.FleetCase):
             for options in (), ("--on", "one"):
                 self.assertIn("not asked for", node.run("retry", "job", *options, status=fleet.FAILED).stderr)
         node.run("retry", "job")
+
+    def test_pinned_run_is_not_passed_off_as_scheduled(self):
+        def encode(fields):
+            return b"".join(control.field(*item) for item in fields.items())
+
+        def disguise(request, reply):
+            fields = control.fields(reply)
+            for number, value in fields.items():
+                if request[1] == control.RUNS and isinstance(value, bytes) and b"main/" in value:
+                    run = {key: item for key, item in control.fields(value).items() if key not in CAUSE_FIELDS}
+                    return encode({**fields, number: encode({**run, ROOT_TIME: run[DUE]})})
+            return reply
+
+        for name, *schedule in ("manual",), ("rare", "--every", "3000d"):
+            self.node.add(name, *schedule, "--", "false")
+            self.node.run("run", name, "--on", "one", "--wait", status=fleet.FAILED)
+            with control.proxy(self.node, lambda _: None, disguise):
+                self.assertRegex(self.node.run("retry", name, status=fleet.FAILED).stderr, "(?s)node +any.*--accept")
+            self.node.run("retry", name)
 
     def test_invented_input_is_not_signed(self):
         node = self.node

@@ -12,6 +12,8 @@ import store_files
 import suite
 from security_guide import Desk
 
+ACCEPT = "--accept", "all"
+
 
 class RootKeys(Desk):
     guide = "root-keys.md"
@@ -20,6 +22,10 @@ class RootKeys(Desk):
         super().setUp()
         self.stolen = shutil.copytree(self.fleet.keys, self.fleet.path("stolen"))
         self.recovery = shutil.move(os.path.join(self.fleet.keys, "spare-root.key"), self.folder)
+
+    def type(self, command, keys=None):
+        asks = "key rotate" in command and "--head" not in command
+        return super().type(" ".join((command, *ACCEPT)) if asks else command, keys)
 
     def as_thief(self, node, *words, **options):
         return node.run("--keys", self.stolen, *words, **options)
@@ -55,8 +61,8 @@ class RootKeys(Desk):
 
     def test_lost_root_key(self):
         os.remove(os.path.join(self.fleet.keys, "root.key"))
-        self.as_thief(self.one, "key", "rotate", "root", "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)
-        self.one.run("key", "rotate", "root", "--root", self.recovery, "--out", self.recovery, status=fleet.FAILED)
+        self.as_thief(self.one, "key", "rotate", "root", *ACCEPT, "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)
+        self.one.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery, "--out", self.recovery, status=fleet.FAILED)
         self.run_procedure("The root key is lost")
         self.grant_thief(self.one, status=fleet.FAILED)
         key = self.one.operator("anna")
@@ -111,7 +117,7 @@ class RootKeys(Desk):
     def test_use_behind_the_owners_back_is_void_and_reported(self):
         two = self.fleet.join("two", self.one, start=False)
         self.add_beat()
-        self.one.run("key", "revoke", "root-key", "--root", self.recovery)
+        self.one.run("key", "revoke", "root-key", *ACCEPT, "--root", self.recovery)
         self.one.stop()
         two.start()
         thief = self.grant_thief(two)
@@ -120,7 +126,7 @@ class RootKeys(Desk):
         self.await_status(two, "finding_authority_void")
         self.as_thief(self.one, "jobs")  # has seen an entry that this node never got
         self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
-        two.run("key", "rotate", "root", "--root", self.recovery)
+        two.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery)
         self.await_status(two, "finding_authority_void", False)
 
     def test_own_later_entries_are_kept_and_a_widened_key_is_narrow_again(self):
@@ -180,17 +186,17 @@ class RootKeys(Desk):
         self.run_procedure("The recovery key was stolen")
         self.assertEqual([path.read_text() for path in pathlib.Path(self.folder).glob("*.old-*")],
                          [pathlib.Path(self.stolen, "spare-root.key").read_text()])
-        self.as_thief(self.one, "key", "rotate", "recovery", status=fleet.FAILED)
+        self.as_thief(self.one, "key", "rotate", "recovery", *ACCEPT, status=fleet.FAILED)
         self.grant_thief(self.one, "--root", f"{self.stolen}/spare-root.key", status=fleet.FAILED)
         self.one.operator("anna")
 
     @suite.slow
     def test_a_rival_is_reported_until_the_next_checkpoint(self):
         two = self.fleet.join("two", self.one, start=False)
-        self.one.run("key", "rotate", "recovery", "--root", self.recovery)
+        self.one.run("key", "rotate", "recovery", *ACCEPT, "--root", self.recovery)
         self.one.stop()
         two.start()
-        self.as_thief(two, "key", "rotate", "recovery")
+        self.as_thief(two, "key", "rotate", "recovery", *ACCEPT)
         self.one.start()
         self.await_status(self.one, "finding_authority_rival")
         two.stop()
@@ -198,7 +204,7 @@ class RootKeys(Desk):
             self.one.stop()
             self.one.start()
             self.assertEqual("finding_authority_rival" in str(self.one.status()), is_reported)
-            self.one.run("key", "rotate", "root", "--root", self.recovery)
+            self.one.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery)
 
     def test_a_job_with_only_a_void_edit_is_reported(self):
         self.one.add("report", "--", "true")
@@ -232,7 +238,7 @@ class RootKeys(Desk):
         for command in ("key", "rotate", "root", "--root", self.recovery), ("min-version", "1.1.1"):
             self.assertIn("elder", self.one.run(*command, status=fleet.FAILED).stderr)
         self.one.run("key", "revoke", "root-key", "--root", self.recovery)
-        self.as_thief(self.one, "key", "rotate", "root", "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)
+        self.as_thief(self.one, "key", "rotate", "root", *ACCEPT, "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)
         late = self.fleet.node("late")
         late.binary, old.binary = old.binary, None
         old.run("restart")

@@ -1,4 +1,5 @@
 # test_sign_gate.py - no command signs the content of a revoked key or of an outdated record unasked.
+import contextlib
 import os
 import pathlib
 import pty
@@ -11,6 +12,7 @@ import control
 import fleet
 import fleet_case
 import needs
+import network
 
 
 class Gate(fleet_case.FleetCase):
@@ -240,7 +242,52 @@ class Gate(fleet_case.FleetCase):
         self.node.run("run", "files", "--wait")
         self.hide("rm files")
         self.assertIn("name a new folder", self.node.run("fetch", "files", folder, status=fleet.FAILED).stderr)
-        self.assertIn("earlier `rm`", self.node.run("rm", "files").stderr)
+
+    def submit(self, *records):
+        with contextlib.closing(control.Client(self.node)) as client:
+            for record in records:
+                client.ask(control.field(1, control.PUT_RECORDS) + control.field(4, record))
+
+    def test_rm_outranks_withheld_records(self):
+        node, requests = self.node, []
+
+        def sign():
+            with control.proxy(node, requests.append):
+                node.run("rm", "job")
+                for name in "job", "new":
+                    node.add(name, "--", "true")
+
+        self.hide(sign)
+        self.assertIn("lacks your last `add`", node.run("pause", "job").stderr)
+        node.run("rm", "job")
+        node.run("rm", "new", status=fleet.NOT_FOUND)
+        self.submit(*(request[4] for request in requests if request[1] == control.PUT_RECORDS))
+        for name in "job", "new":
+            node.run("show", name, status=fleet.NOT_FOUND)
+            node.add(name, "--", "true")
+
+    @needs.attacker
+    def test_crafted_record_leaves_a_deletion(self):
+        node, bob, two = self.node, self.node.operator("bob"), self.fleet.join("two", self.node, start=False)
+
+        def push(key, **variables):
+            path = self.fleet.path("record")
+            for words in (("sign", path, key, "own", str(node.status()["authority_number"]), "main/old", fleet.USER[1], "true"),
+                          ("push", two.directory, f"{node.address}:{network.PORT}", path)):
+                subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, **variables}, check=True, capture_output=True)
+
+        push(bob, ATTACKER_LAST_INCARNATION="1")
+        node.run("key", "revoke", "bob")
+        push(os.path.join(self.fleet.keys, "operator.key"))
+        node.run("show", "old", status=fleet.NOT_FOUND)
+        node.add("old", "--", "true")
+        node.run("run", "old", "--on", "one", "--wait")
+
+    def test_rotation_shows_what_it_accepts(self):
+        self.node.operator("bob")
+        accept = self.refused("bob", "key", "rotate", "root")
+        self.node.operator("carl")
+        self.node.run("key", "rotate", "root", *self.refused("bob carl", "key", "rotate", "root", *accept))
 
     def test_agent_cannot_raise_the_incarnation(self):
         requests = []

@@ -471,8 +471,9 @@ static void pausing_an_unknown_job_is_refused(void **state)
 {
     (void)state;
     assert_int_equal(submit(support_pause(&fx, &fx.alice, "backup", 1, 10)), TABLE_NO_JOB);
-    assert_int_equal(submit(support_delete(&fx, &fx.alice, "backup", 2, 10)), TABLE_NO_JOB);
     assert_null(job("backup"));
+    assert_int_equal(submit(support_delete(&fx, &fx.alice, "backup", 4, 10)), 0);
+    assert_int_equal(submit(support_delete(&fx, &fx.alice, "backup", 2, 10)), TABLE_NO_JOB);
 }
 
 static void stale_edit_is_rejected(void **state)
@@ -482,7 +483,7 @@ static void stale_edit_is_rejected(void **state)
     assert_int_equal(submit(support_define(&fx, &fx.bob, "backup", 1, 1)), TABLE_STALE);
     assert_int_equal(submit(support_define(&fx, &fx.bob, "backup", 3, 1)), TABLE_STALE);
     assert_int_equal(submit(support_define(&fx, &fx.bob, "backup", 1, 2)), 0);
-    assert_int_equal(submit(support_delete(&fx, &fx.bob, "backup", 4, 5)), TABLE_STALE);
+    assert_int_equal(submit(support_delete(&fx, &fx.bob, "backup", INT64_MAX - 1, 5)), TABLE_STALE);
     assert_int_equal(submit(support_delete(&fx, &fx.bob, "backup", 2, 5)), 0);
     assert_int_equal(submit(support_define(&fx, &fx.alice, "backup", 1, 3)), TABLE_STALE);
     assert_int_equal(submit(support_define(&fx, &fx.alice, "backup", 3, 1)), 0);

@@ -581,9 +581,30 @@ static void statuses_have_names(void **state)
     assert_string_equal(ledger_status_text(LEDGER_OK), "ok");
 }
 
+static void slice_holds_the_wanted_items(void **state)
+{
+    (void)state;
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct ledger_skip all[4], *skips;
+    size_t count;
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        all[i] = good_skip();
+        all[i].at_ms += (int64_t)i;
+    }
+    ledger_skips_encode(all, COUNT_OF(all), &body);
+    assert_int_equal(ledger_skips_decode(ledger_slice(buffer_view(&body), 1, 2), &arena, &skips, &count), 0);
+    assert_true(count == 2 && skips[0].at_ms == all[1].at_ms);
+    assert_int_equal(ledger_slice(buffer_view(&body), 3, 4).size, 0);
+    assert_int_equal(ledger_slice(bytes_of(body.data, body.size - 1), 3, 3).size, 0);
+    body.data[0] += 8; // another field
+    assert_int_equal(ledger_slice(buffer_view(&body), 1, 2).size, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(slice_holds_the_wanted_items),
         cmocka_unit_test(claims_round_trip),
         cmocka_unit_test(results_round_trip),
         cmocka_unit_test(skip_records_and_cursors_round_trip),
