@@ -132,7 +132,7 @@ enum control_request_kind {
     // Returns one reply.metrics per node, then one reply.health per job unless `without_jobs` is set.
     CONTROL_METRICS,
     // Counts the runs since since_ms by outcome. Sends any number of reply.tally, which the client adds up.
-    // With `failed`, they also name the jobs that had a run that did not go as planned.
+    // With `failed`, they name the jobs with a run that did not go as planned, and count those no further.
     CONTROL_COUNTS,
     // Sends one reply.batch for each batch, or for the one named in `job`. Before it comes a reply.batch_task
     // for each task that `tasks`, `failed` or `task` selects. With `chunks`, sends only a reply.job with the

@@ -130,8 +130,7 @@ static void end_job(struct answer *answer)
     const bool is_elsewhere = is_cut && answer->history_end.limit == HISTORY_NOT_COPIED;
     tally->match_count += !counter->is_incomplete && !is_elsewhere;
     tally->pruned_count += is_cut && !is_elsewhere;
-    if (counter->is_troubled && counter->names_troubled &&
-        tally->troubled_count < COUNT_OF(counter->troubled))
+    if (counter->is_troubled && tally->troubled_count < COUNT_OF(counter->troubled))
         counter->troubled[tally->troubled_count++] = (const char *)counter->jobs.data + counter->offset;
     counter->offset += strlen(answer->job) + 1;
     answer->job[0] = '\0';
@@ -183,7 +182,7 @@ static struct run_filter next_filter(const struct api *api, const struct answer 
 {
     if (!answer->counter->may_seek || answer->is_seeking)
         return (struct run_filter){.kind = RUN_FILTER_NONE};
-    if (!answer->counter->names_troubled || answer->counter->is_troubled)
+    if (!answer->counter->names_troubled)
         return (struct run_filter){.kind = RUN_FILTER_IRREGULAR};
     return (struct run_filter){.kind = RUN_FILTER_TROUBLED,
                                .value = (int64_t)output_limit_bytes(api, answer->job)};
@@ -362,7 +361,7 @@ static void count_page(struct api *api, struct answer *answer)
     }
     history_deinit(&answer->history);
     answer->counter->end_count = 0;
-    if (answer->at_ms < answer->since_ms)
+    if (answer->at_ms < answer->since_ms || answer->counter->is_troubled)
         end_job(answer);
 }
 
