@@ -221,6 +221,11 @@ static uint16_t count_wildcard_bytes(const struct definition *definition)
     return (uint16_t)bytes;
 }
 
+bool table_record_is_crafted(uint64_t incarnation, int64_t wall_ms)
+{
+    return incarnation > stamp_of_wall_ms(wall_ms);
+}
+
 uint32_t table_record_weigh(const struct table_record_fields *fields)
 {
     enum { PATTERN_WEIGHT = 32 }; // about the root of the default share, as n such jobs can have n * n links
@@ -234,7 +239,7 @@ uint32_t table_record_weigh(const struct table_record_fields *fields)
         for (size_t k = 0; k < trigger->job_count; k++)
             weight += strpbrk(trigger->jobs[k], "*?") ? PATTERN_WEIGHT : 1;
     }
-    return weight ? weight * MAX_OF(definition->fanout.count, 1U) : !transient_is_job(definition->name);
+    return weight ? weight : !transient_is_job(definition->name);
 }
 
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
@@ -295,6 +300,14 @@ void table_record_definition(const struct table_record *record, struct arena *ar
     const struct envelope envelope = table_record_envelope(record);
     int outcome = decode_version(&envelope, arena, ret);
     assert(outcome == 0);
+}
+
+struct definition table_record_as_definition(const struct table_record *record, struct arena *arena)
+{
+    struct definition definition = {0};
+    if (record && record->kind == TABLE_RECORD_DEFINITION)
+        table_record_definition(record, arena, &definition);
+    return definition;
 }
 
 bool table_record_outline(const struct table_record *record, const struct authority_log *log,

@@ -130,8 +130,7 @@ const struct codec_record ledger_round_record = {CODEC_ROWS(ROUND_FIELDS, struct
 static void ledger_check_root(struct codec *codec, struct ledger_root *root,
                               const struct ledger_occurrence *own, int64_t written_ms)
 {
-    enum { SKEW_MS = 1800 * 1000 }; // what the store allows before it files a row under the present time
-    if (root->round.time_ms - SKEW_MS > written_ms)
+    if (root->round.time_ms - LIMIT_CLOCK_BACK_MS > written_ms)
         root->round = (struct ledger_round){0};
     codec_check(codec, !root->round.number ||
                            (own->trigger == UINT16_MAX && !own->due_ms && !hash_is_zero(&own->cause)));
@@ -197,6 +196,28 @@ static int ledger_decode(const struct codec_record *record, struct bytes body, s
         *ret_count = list.count;
     }
     return outcome;
+}
+
+struct bytes ledger_slice(struct bytes body, size_t first, size_t last)
+{
+    enum { ITEM_TAG = 1 << 3 | 2, LENGTH_BITS_MAX = 28 }; // field 1, with a varint length
+    struct reader reader = reader_of(body);
+    struct bytes from = body;
+    for (size_t i = 0; i <= last; i++) {
+        size_t size = 0;
+        uint8_t byte = 0x80;
+        if (i == first)
+            from = reader.rest;
+        const uint8_t tag = reader_u8(&reader);
+        for (unsigned shift = 0; byte & 0x80 && shift < LENGTH_BITS_MAX; shift += 7) {
+            byte = reader_u8(&reader);
+            size |= (size_t)(byte & 0x7f) << shift;
+        }
+        (void)reader_bytes(&reader, size);
+        if (tag != ITEM_TAG || byte & 0x80 || reader.failed)
+            return (struct bytes){0};
+    }
+    return bytes_of(from.data, from.size - reader.rest.size);
 }
 
 // Defines the codec table for a list of `item`s.

@@ -104,12 +104,18 @@ static int save(struct seen_versions *seen)
                              buffer_view(&seen->raised), 0600, (uid_t)-1, (gid_t)-1);
 }
 
+void seen_save(struct seen_versions *seen)
+{
+    if (seen->raised.size)
+        notice_error(seen, save(seen));
+    buffer_clear(&seen->raised);
+}
+
 void seen_close(struct seen_versions *seen)
 {
     if (!seen)
         return;
-    if (seen->raised.size)
-        notice_error(seen, save(seen));
+    seen_save(seen);
     buffer_deinit(&seen->loaded);
     buffer_deinit(&seen->raised);
     free(seen->directory);
@@ -218,5 +224,7 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
     } else if (!table_record_read(&envelope, &arena, &fields) && kind_of(&fields)) {
         seen_raise(seen, seen_key((enum seen_kind)kind_of(&fields), fields.namespace_name, fields.name),
                    fields.stamp);
+        if (kind_of(&fields) == SEEN_MANUAL_RUN && fields.body.request.target_count)
+            seen_raise(seen, seen_key(SEEN_PINNED_RUN, fields.namespace_name, fields.name), fields.stamp);
     }
 }

@@ -5,6 +5,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/root_keys.h"
+#include "crdt/table_record.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
@@ -136,11 +137,13 @@ static void warn_if_expelled(const struct session *session)
             "this node was expelled, so no other node learns of this; repeat it on those that remain");
 }
 
-int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
+int key_sign_kept(const struct command_line *line, struct session *session, struct key_root *root,
+                  const struct public_key *key)
 {
     const struct node_id id = node_id_of(key);
     struct revocation list = {0};
     RETURN_IF_ERROR(check_view(session));
+    key_replace_crafted(line, session, &id);
     int status = revocation_gather(&session->client, &id, &list);
     if (status == COMMAND_DONE)
         revocation_sign(&list, key, root, session, true);
@@ -215,7 +218,7 @@ static int select_key(const struct command_line *line, struct revoking *revoking
     const char *name = command_line_argument(line, 1);
     const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
     if (strcmp(name, KEY_ROOT_NAME) == 0) {
-        RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, &revoking->root));
+        RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, true, &revoking->root));
         return select_root(revoking);
     }
     if (!operator_)
@@ -309,7 +312,7 @@ static bool is_in_any_page(struct table_job *entry, const struct node_id *id)
     return page != NULL;
 }
 
-static void adopt_secret(struct revoking *revoking, struct table_job *entry)
+static int adopt_secret(struct revoking *revoking, struct table_job *entry)
 {
     const uint64_t stamp = sign_stamp(&revoking->session.signer);
     for (const struct table_job_page *page = NULL; (page = table_job_next_page(entry, page));) {
@@ -317,9 +320,11 @@ static void adopt_secret(struct revoking *revoking, struct table_job *entry)
         secret.version++;
         secret.stamp = stamp;
         if (table_record_is_sibling(page->record, entry->active))
-            sign_secret(&revoking->session.signer, &secret,
-                        add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1));
+            RETURN_IF_ERROR(sign_secret(
+                &revoking->session.signer, &secret,
+                add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1)));
     }
+    return COMMAND_DONE;
 }
 
 // Lists the secrets that the key signed or could read. --adopt signs the former again, still encrypted.
@@ -340,7 +345,7 @@ static int collect_secrets(struct revoking *revoking)
         const struct permission_request request = permission_for_secret(&secret);
         // A secret that reduced permissions had disabled stays disabled.
         if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX ||
-            sign_is_crafted(secret.incarnation))
+            table_record_is_crafted(secret.incarnation, clock_wall_ms()))
             continue;
         const struct secret_name name = secrets_name(secret.namespace_name, secret.name);
         // `secret set` trusts the selection of a record whose signer is among its recipients.
@@ -364,7 +369,7 @@ static int collect_secrets(struct revoking *revoking)
         }
         json_array_append_new(revoking->secrets, document_text(name.text));
         if (revoking->adopts)
-            adopt_secret(revoking, entry);
+            RETURN_IF_ERROR(adopt_secret(revoking, entry));
     }
     return COMMAND_DONE;
 }
@@ -438,10 +443,11 @@ static bool adopt_briefly(struct revoking *revoking)
 }
 
 // Submits the revocation by itself, whatever adopting records the session holds.
-static int put_revocation(struct revoking *revoking)
+static int put_revocation(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     const size_t first = session->record_count;
+    key_replace_crafted(line, session, &revoking->id);
     RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
     const int status = put_records(session, first, session->record_count - first);
@@ -574,7 +580,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     if (revoking->is_revoked && !revoking->adopts)
         return print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
-        RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
+        RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
     if (!revoking->is_revoked && !command_line_has(line, "force"))
         RETURN_IF_ERROR(check_view(session));
     warn_if_expelled(session);
@@ -584,7 +590,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         is_complete = !revoking->is_revoked && adopt_briefly(revoking) && !revoking->has_postponed;
     }
     if (!revoking->is_revoked)
-        RETURN_IF_ERROR(put_revocation(revoking));
+        RETURN_IF_ERROR(put_revocation(line, revoking));
     revoking->may_ask = true;
     put_adopted(revoking);
     if (!is_complete) {

@@ -28,6 +28,7 @@
 #include "node/core/scheduling/triggers/interval_fill_in.h"
 #include "node/core/scheduling/triggers/triggers.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/rollout_batches.h"
 
 enum {
     INTERVAL_MS = 1000,
@@ -94,15 +95,11 @@ static bool has_active_trigger(const struct job *job)
     return job->events.awaits_boot || job->spec.has_alert_trigger;
 }
 
-static bool has_open_runs(const struct job *job)
-{
-    return job->pending.count || job->run_count || job->has_open_fanout || job->open;
-}
-
 // Returns for how long the job needs no housekeeping, unless jobs_wake() is called.
 static uint64_t rest_ms(const struct core *core, const struct job *job)
 {
-    if (has_active_trigger(job) || has_open_runs(job) || evidence_may_improve(job))
+    const bool has_open_runs = job->pending.count || job->run_count || job->has_open_fanout || job->open;
+    if (has_active_trigger(job) || has_open_runs || evidence_may_improve(job))
         return 0;
     // Jobs that were woken together spread out again
     return MIN_OF(health_report_rest_ms(&core->schedule, job),
@@ -159,6 +156,8 @@ static void maintain_job(struct core *core, struct job *job)
     task_changes_apply(&core->schedule, job);
     schedule_expire(&core->schedule, job);
     fanout_advance(&core->schedule, job);
+    table_shares_count(&core->self.table.shares, &job->spec.signer, job->pending.count,
+                       spread_is_at_once(job->spec.fanout_kind) ? rollout_count_tasks(&job->attempts) : 0);
     schedule_send_definition(&core->schedule, job);
     core->round.is_busy = core->round.is_busy || is_job_busy(core, job);
     if (job->row && has_expired_terms(core, job))
@@ -231,7 +230,7 @@ static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     stall_detection_tick(core);
-    table_shares_pass_second(&core->self.table.shares, &core->self.authority);
+    table_shares_pass_second(&core->self.table.shares, &core->self.authority, !core->round.is_open);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     reconciler_survey(&core->ingest);
