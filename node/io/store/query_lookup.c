@@ -385,8 +385,9 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
 
 static const char *newest_statement(const struct effect_query *query)
 {
-    static const char failed[] = "SELECT" SERIES_RUN_COLUMNS "FROM item WHERE " SCHEMA_IS_UNSUCCESSFUL
-                                 " AND (?1 = '' OR job = ?1) AND " SERIES_IN_PERIOD SERIES_NEWEST_FIRST;
+    static const char failed[] =
+        "SELECT" SERIES_RUN_COLUMNS "FROM item WHERE " SCHEMA_IS_UNSUCCESSFUL
+        " AND NOT is_unreached AND (?1 = '' OR job = ?1) AND " SERIES_IN_PERIOD SERIES_NEWEST_FIRST;
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 

@@ -31,6 +31,7 @@ struct item {
     int64_t at_ms;
     struct node_id node; // the executor, or zero
     struct ledger_root root;
+    bool is_unreached;  // a step of a chain, which `runs --failed` leaves out
     int64_t started_ms; // of a range: that of its first run, plus the greatest further delay of any run
     uint64_t output_bytes;
     struct bytes cause_record;
@@ -72,6 +73,7 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
         ret_item->root = row.is.skip.root;
+        ret_item->is_unreached = chain_key_is_unreached(&row.is.skip);
         ret_item->cause_record = row.is.skip.cause_record;
         ret_item->is_provisional = attempts_is_provisional(row.is.skip.reason);
     }
@@ -107,9 +109,10 @@ static int add_item(struct database *database, const struct decoded_record *reco
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
-        ", node, root, late, output, files, run_version, run_trigger, run_cause) VALUES (?9, ?10, ?11, ?12, "
+        ", node, root, late, output, files, run_version, run_trigger, run_cause, is_unreached) VALUES (?9, "
+        "?10, ?11, ?12, "
         "?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
-        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21, ?22, ?23, ?24)";
+        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21, ?22, ?23, ?24, ?25)";
     struct item item;
     item_of(record, index, &item);
     const struct ledger_round *round = &item.root.round;
@@ -130,7 +133,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
                    SQL_NUMBER(chain_key_tag(&item.root)), SQL_NUMBER(item.started_ms),
                    SQL_NUMBER(item.output_bytes), item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL,
                    round->number ? SQL_NUMBER(round->schedule_version) : SQL_NULL,
-                   round->number ? SQL_NUMBER(round->trigger) : SQL_NULL, SQL_HASH(round->cause)));
+                   round->number ? SQL_NUMBER(round->trigger) : SQL_NULL, SQL_HASH(round->cause),
+                   SQL_NUMBER(item.is_unreached)));
     const bool is_new = !outcome && sqlite3_changes(database->connection);
     if (is_new)
         digests_forget(&database->digests, item.series.first.job);

@@ -210,7 +210,8 @@ static const char *const STEPS[] = {
      "CREATE INDEX item_round ON item (run_cause, job, last) WHERE run_trigger IS NOT NULL;"),
     // `root` becomes the tag of the chain run (ledger/chain_key.h). Tags are times, so new items share the
     // last page.
-    ("CREATE INDEX item_chain ON item (root) WHERE " SCHEMA_IS_OF_CHAIN ";"),
+    ("ALTER TABLE item ADD is_unreached INTEGER NOT NULL DEFAULT 0;"
+     "CREATE INDEX item_chain ON item (root) WHERE " SCHEMA_IS_OF_CHAIN ";"),
 };
 
 size_t schema_version(void)

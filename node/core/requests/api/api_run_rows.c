@@ -431,6 +431,8 @@ bool api_run_is_selected(struct api *api, const struct answer *answer, const str
     if (!is_there || !answer->failed)
         return is_there;
     const struct control_run row = api_run_row(api, run, &texts);
+    if (reason_code(row.reason) == REASON_UPSTREAM_TASK_NOT_OK) // the step that has failed is listed
+        return false;
     return ledger_status_is(row.status, LEDGER_IS_UNSUCCESSFUL) ||
            (run->is_derived && (row.failed_count || row.offline_count));
 }

@@ -103,8 +103,8 @@ static void upstream_result_in_blackout_starts_nothing(void **state)
     scenario_define(sim->nodes[0], &b);
     scenario_until(sim, "2026-09-22 10:57:00");
     assert_int_equal(scenario_starts(sim, "a"), 7);
-    assert_int_equal(scenario_starts(sim, "b"), 3); // 10:25, 10:50, 10:55
-    assert_skipped(sim, "main/b", "blackout", 1, 4);
+    assert_int_equal(scenario_starts(sim, "b"), 3);  // 10:25, 10:50, 10:55
+    assert_skipped(sim, "main/b", "blackout", 4, 4); // each chain run needs the outcome of its step
     scenario_end(sim);
 }
 

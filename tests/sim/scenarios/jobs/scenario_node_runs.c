@@ -231,7 +231,8 @@ static void step_after_a_failed_task_ends_at_once(void **state)
             assert_int_equal(report.task_count, all_fail ? 0 : 4);
         }
         assert_int_equal(scenario_starts(sim, "seal"), all_fail ? 0 : 3);
-        assert_int_equal(scenario_starts(sim, "hook"), !all_fail); // a run that began nowhere has not failed
+        assert_int_equal(scenario_starts(sim, "hook"),
+                         1); // also if the failure has kept it from beginning anywhere
         scenario_until(sim, "2026-09-22 10:39:00");
         assert_false(is_in_status(sim->nodes[1], "main/pack"));
         scenario_end(sim);
