@@ -18,7 +18,7 @@ struct arena_block {
 
 void arena_allow(struct arena *arena, size_t input_size)
 {
-    arena->ceiling += 8 * input_size + LIMIT_ARENA_BASE_SIZE;
+    arena->ceiling += MIN_OF(8 * input_size + LIMIT_ARENA_BASE_SIZE, SIZE_MAX - arena->ceiling);
 }
 
 void arena_deinit(struct arena *arena)
