@@ -116,8 +116,10 @@ static const struct command_option RUN[] = {
      .help = "also wait for the jobs that the run triggers, and for theirs; exit with 0 only if all "
              "succeeded; implies --wait"},
     {"on", "NODE", .help = "run only on this node; the job must be allowed to run there"},
+    {"param", "NAME=VALUE", .help = "set a declared parameter for this run and all later steps",
+     .is_repeatable = true},
     {"env", "NAME=VALUE",
-     .help = "set an environment variable for this run; requires permission to define the job",
+     .help = "like --param, for any variable; one that is not declared requires permission to define the job",
      .is_repeatable = true},
     {"data", "TEXT",
      .help = "pass this to a job with an event trigger as if it were the event's data; requires "
@@ -187,6 +189,8 @@ static const struct command_option EDIT[] = {COMMAND_ACCEPT};
 
 static const struct command_option EMIT[] = {
     {"data", "TEXT", .help = "data for the job, passed in KATYDID_EVENT_DATA; at most 4 KiB"},
+    {"param", "NAME=VALUE", .help = "set a declared parameter for the event's jobs and all later steps",
+     .is_repeatable = true},
     {"data-file", "FILE",
      .help = "read the data from this file; to read standard input, put - after the event name"},
     {"wait", NULL,

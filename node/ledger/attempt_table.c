@@ -3,6 +3,7 @@
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/finished_causes.h"
+#include "node/ledger/kept_sets.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
@@ -23,6 +24,7 @@ void attempts_deinit(struct attempt_table *table)
     free(table->items);
     finished_free(table->finished);
     receipts_free(table->receipts);
+    kept_sets_free(table->sets);
     memset(table, 0, sizeof *table);
 }
 
@@ -193,6 +195,11 @@ static void add_skip(struct attempts_row *due, const struct ledger_skip *skip)
     update_skip(due);
 }
 
+void attempts_keep_set(struct attempt_table *table, struct bytes set)
+{
+    kept_sets_add(&OWN(table, sets), table, set);
+}
+
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim)
 {
     // A claim for several runs must give each a different due time
@@ -200,6 +207,7 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
     const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
     struct row_run run;
     receipts_add(&OWN(table, receipts), &claim->occurrence, claim->attempt - 1, &claim->receipt);
+    attempts_keep_set(table, claim->parameters);
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &claim->occurrence, run.due_ms);
         if (!due->earliest_claim_ms || claim->at_ms < due->earliest_claim_ms)
@@ -239,6 +247,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
     const struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = *signer, .is.result = *result};
     struct row_run run;
     receipts_add(&OWN(table, receipts), &result->occurrence, result->attempt, &result->receipt);
+    attempts_keep_set(table, result->parameters);
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &result->occurrence, run.due_ms);
         if (ledger_root_is_zero(&due->root))

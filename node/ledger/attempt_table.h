@@ -106,6 +106,8 @@ struct attempt_table {
     WRITTEN_BY(attempts, struct finished_causes *, finished);
     // Owned; NULL until an at-most-once attempt fails (failure_receipts.h)
     WRITTEN_BY(attempts, struct receipts *, receipts);
+    // Owned; NULL until a run has parameters (kept_sets.h)
+    WRITTEN_BY(attempts, struct kept_sets *, sets);
     WRITTEN_BY(attempts, uint32_t, takeover);      // number of takeovers that this node has started
     WRITTEN_BY(attempts, uint32_t, attempt_bound); // the rows have at most this many attempts in all
 };
@@ -142,6 +144,7 @@ int64_t attempts_claimed_ms(const struct attempt_table *table, const struct atte
 
 // Applies a claim, the record that assigns runs to a node: adds an attempt for each due time that it covers.
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);
+void attempts_keep_set(struct attempt_table *table, struct bytes set); // see kept_sets_add()
 // Applies a result to each due time that it covers. `signer` is the executor.
 void attempts_result(struct attempt_table *table, const struct ledger_result *result,
                      const struct node_id *signer);

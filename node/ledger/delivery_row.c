@@ -15,7 +15,7 @@ bool delivery_decode(struct bytes record, struct delivery *ret_delivery)
         event_record_decode(envelope.body, &arena, &event) || !event.position.series)
         return false;
     *ret_delivery = (struct delivery){event, envelope.signer, event_record_range(&event)};
-    ret_delivery->event.data = (struct bytes){0};
+    ret_delivery->event.data = ret_delivery->event.parameters = (struct bytes){0};
     return true;
 }
 

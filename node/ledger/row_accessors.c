@@ -222,6 +222,13 @@ struct bytes row_cause_record(const struct event_row *row)
     return row->kind == EVENT_ROW_RESULT ? row->is.result.cause_record : row->is.skip.cause_record;
 }
 
+struct bytes row_parameters(const struct event_row *row)
+{
+    if (row->kind == EVENT_ROW_CLAIM)
+        return row->is.claim.parameters;
+    return row->kind == EVENT_ROW_RESULT ? row->is.result.parameters : row->is.skip.parameters;
+}
+
 struct ledger_occurrence row_cursor_subject(const struct ledger_cursor *cursor)
 {
     struct ledger_occurrence subject = {.incarnation = cursor->incarnation,

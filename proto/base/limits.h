@@ -69,6 +69,8 @@ enum {
     LIMIT_CAUSE_RECORD_SIZE_MAX = 28 * 1024, // an event or run request within a result
     LIMIT_VALUES_SIZE_MAX = 4096,            // what one run writes to $KATYDID_OUTPUT
     LIMIT_INPUT_COUNT_MAX = 32,
+    LIMIT_PARAMETER_COUNT_MAX = 32,
+    LIMIT_PARAMETER_SET_SIZE_MAX = 9 * 1024,  // a complete envelope
     LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events of one class of signers
     LIMIT_WATCHED_FILE_COUNT_MAX = 100000,    // matching files in a watched directory
     LIMIT_CHANGED_PATH_COUNT_MAX = 1000,      // file paths in KATYDID_FILE

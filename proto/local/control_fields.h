@@ -336,6 +336,7 @@
     FIELD(1201, U64, schedule_version, NULL) \
     FIELD(1202, BOOL, has_due_time, NULL) \
     FIELD(1203, ID, root_request, NULL, hash) \
+    FIELD(1270, BOOL, has_parameters, NULL) \
     FIELD(1190, TIME, order_ms, NULL) \
     FIELD(24, PART, usage, NULL, ledger_usage, Usage) \
     FIELD(800, CONTENT, files, "files_bytes", 801) /* what the run has collected */ \

@@ -139,10 +139,12 @@ int message_dispatch_decode(struct bytes body, struct message_dispatch *ret)
                     is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
                     !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
                     claims->count == 1;
-    if (is_valid)
-        *ret = (struct message_dispatch){(enum message_dispatch_kind)kind, is_overdue, (int64_t)since_ms,
-                                         *claims, number};
-    return is_valid ? 0 : MESSAGE_MALFORMED;
+    if (!is_valid)
+        return MESSAGE_MALFORMED;
+    claims->parameters = claims->cause_record = (struct bytes){0}; // they would outlive the arena
+    *ret = (struct message_dispatch){(enum message_dispatch_kind)kind, is_overdue, (int64_t)since_ms, *claims,
+                                     number};
+    return 0;
 }
 
 void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out)

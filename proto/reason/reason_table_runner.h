@@ -27,6 +27,24 @@
     ROW(SECRET_OVERRIDDEN, OTHER, "{variable} holds a secret, so --env cannot set it; run the job without it") \
     ROW(SECRET_HAS_ZERO_BYTE, OTHER, \
         "secret {secret} contains a zero byte, which no variable can hold; pass it with --secret-file") \
+    ROW(PARAMETER_NOT_ALLOWED, OTHER, \
+        "parameter {variable}: the job does not allow that value; `katydid show` lists its values") \
+    ROW(PARAMETER_NOT_PLAIN, OTHER, \
+        "parameter {variable}: the value starts with - or has special characters; declare it with " \
+        "`values: any` to accept those") \
+    ROW(PARAMETER_UNDECLARED, OTHER, \
+        "the chain has a value for {variable}, which may not replace the job's own; move the variable " \
+        "from `env` to `params`") \
+    ROW(PARAMETERS_MISSING, OTHER, \
+        "the chain's parameters did not reach this step; start the chain again with `katydid run`") \
+    ROW(PARAMETERS_DIFFER, OTHER, \
+        "the upstream runs had different parameters; choose them with `katydid run --param`") \
+    ROW(PARAMETERS_UNVERIFIED, OTHER, \
+        "the chain's parameters are not signed by an operator or a gateway of this fleet; start the " \
+        "chain again with `katydid run`") \
+    ROW(PARAMETERS_NOT_PERMITTED, OTHER, "the key that set the chain's parameters may not do so: {error}") \
+    ROW(PARAMETERS_EXPIRED, OTHER, \
+        "the chain's variables were signed over 30 days ago; `katydid retry` signs them again") \
     ROW(INPUT_MISSING, OTHER, "input {variable}: {job:job} wrote no value for {key} to $KATYDID_OUTPUT") \
     ROW(INPUT_WITHOUT_UPSTREAM, OTHER, \
         "input {variable}: this run was not started by {job:job}; give a value with --env") \

@@ -87,6 +87,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     int64_t until_ms;
     uint64_t stamp;
     uint64_t authority_number;
+    struct bytes parameters; // a set of the same signer, for this run and all later steps (parameters.h)
     // User that the command runs as, if the request overrides the job's arguments or environment. The signer
     // then controls what runs, and so must name the user. Otherwise this is "", and the fields below are
     // unset.
@@ -94,7 +95,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
     const char *const *arguments; // for a shell job these become $1, $2, ...
     size_t argument_count;
-    const char *const *variables; // "NAME=VALUE" entries that override the definition's
+    const char *const *variables; // "NAME=VALUE" entries for this job alone
     size_t variable_count;
     struct bytes data; // passed to the command like the data of an event
     // If not 0, `data` is only the hash of a payload of this size. Nodes of 1.0 can thus pass the record on.
@@ -149,6 +150,7 @@ struct event_record { // kind 0x50: a custom event
     uint64_t stamp;
     int64_t expires_ms;
     struct bytes data;         // <= LIMIT_EVENT_DATA_SIZE_MAX
+    struct bytes parameters;   // as in a run request; counts towards the limit of `data`
     uint64_t authority_number; // 0 for an event that a node signed
     bool is_webhook;           // a gateway received this for the job of the same name; it fires no other job
     struct hash delivery;      // equal for repetitions of one webhook request; zero if the sender gave no id

@@ -8,6 +8,7 @@
 #include "proto/record/features.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/job_outline.h"
+#include "proto/record/parameters.h"
 #include "proto/record/shebang.h"
 #include "proto/record/step_values.h"
 #include "proto/record/transient_job.h"
@@ -203,7 +204,7 @@ static const struct codec_record SECRET = {CODEC_ROWS(SECRET_FIELDS, struct defi
 
 bool definition_sets_variable(const struct definition *definition, const char *variable)
 {
-    bool is_set = false;
+    bool is_set = parameters_find(definition, variable) != NULL;
     for (size_t i = 0; i < definition->environment_count; i++)
         is_set |= strcmp(definition->environment[i].key, variable) == 0;
     for (size_t i = 0; i < definition->input_count; i++)
@@ -229,6 +230,12 @@ static void definition_check_environment(struct codec *codec, const struct defin
         codec_check(codec, definition_is_variable(secret->variable) &&
                                name_is_valid(bytes_of_text(secret->name)) &&
                                !definition_sets_variable(&earlier, secret->variable));
+    }
+    for (earlier.parameter_count = 0; earlier.parameter_count < definition->parameter_count;
+         earlier.parameter_count++) {
+        const char *name = definition->parameters[earlier.parameter_count].name;
+        codec_check(codec, definition_is_variable(name) && values_is_key(bytes_of_text(name)) &&
+                               !definition_sets_variable(&earlier, name));
     }
 }
 
@@ -283,6 +290,11 @@ bool definition_needs_kill_settings(const struct definition *definition)
            definition->kill_signal != DEFINITION_KILL_SIGNAL_TERM;
 }
 
+static bool has_parameters(const struct definition *definition)
+{
+    return definition->parameter_count;
+}
+
 static bool lists_trigger_ids(const struct definition *definition)
 {
     return definition->trigger_id_count;
@@ -293,6 +305,7 @@ static const struct {
     bool (*applies)(const struct definition *definition);
 } DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
                      {FEATURES_FILES, definition_has_files},
+                     {FEATURES_PARAMETERS, has_parameters},
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},
@@ -434,6 +447,8 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXT_OR_NULL(640, struct definition, script, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_PARTS(34, struct definition, environment, environment_count, LIMIT_ENVIRONMENT_COUNT_MAX,
                 struct definition_pair, &VARIABLE),
+    CODEC_PARTS(1270, struct definition, parameters, parameter_count, LIMIT_PARAMETER_COUNT_MAX,
+                struct parameter, &parameters_declaration_record),
     CODEC_PARTS(221, struct definition, inputs, input_count, LIMIT_INPUT_COUNT_MAX, struct definition_input,
                 &INPUT),
     CODEC_PARTS(450, struct definition, secrets, secret_count, LIMIT_JOB_SECRET_COUNT_MAX,

@@ -259,6 +259,9 @@ struct definition {
     // Environment variables. Keys are distinct, contain no '=' and do not start with KATYDID_.
     const struct definition_pair *environment;
     size_t environment_count;
+    // See parameters.h. Their names are distinct from each other and from all other variables.
+    const struct parameter *parameters;
+    size_t parameter_count;
     // An entry in `environment` with the name of an input is the default for a missing value
     const struct definition_input *inputs;
     size_t input_count;

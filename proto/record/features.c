@@ -24,6 +24,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_TOPICS,
                                         FEATURES_TRIGGER_IDS,
                                         FEATURES_ROUNDS,
+                                        FEATURES_PARAMETERS,
                                         FEATURES_KILL_SETTINGS,
                                         FEATURES_FILES,
                                         FEATURES_SEALED_FILES,
@@ -117,6 +118,8 @@ const char *features_find_missing(const struct features *features, const struct 
     // A definition that has not been encoded yet does not list these.
     if (definition_is_ensured(definition) && !features_has(features, FEATURES_ENSURE))
         return FEATURES_ENSURE;
+    if (definition->parameter_count && !features_has(features, FEATURES_PARAMETERS))
+        return FEATURES_PARAMETERS;
     if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
         return FEATURES_SEALED_FILES;
     if (definition_needs_kill_settings(definition) && !features_has(features, FEATURES_KILL_SETTINGS))

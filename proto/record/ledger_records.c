@@ -49,7 +49,7 @@ int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch
 
 struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms)
 {
-    return due_ms ? (struct ledger_root){.time_ms = due_ms} : *stored;
+    return due_ms ? (struct ledger_root){.time_ms = due_ms, .parameters = stored->parameters} : *stored;
 }
 
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause)
@@ -67,7 +67,7 @@ uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct ha
 
 bool ledger_root_is_zero(const struct ledger_root *root)
 {
-    return !root->time_ms && hash_is_zero(&root->cause);
+    return !root->time_ms && !root->parameters && hash_is_zero(&root->cause);
 }
 
 bool ledger_root_is_calendar(const struct ledger_root *root)
@@ -291,6 +291,8 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_claim, root.request),
     CODEC_ANY(511, struct ledger_claim, root.lineage),
+    CODEC_ANY(1270, struct ledger_claim, root.parameters),
+    CODEC_BYTES(1271, struct ledger_claim, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_claim, root.round, &ledger_round_record),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
@@ -390,6 +392,8 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
     CODEC_ANY(511, struct ledger_result, root.lineage),
+    CODEC_ANY(1270, struct ledger_result, root.parameters),
+    CODEC_BYTES(1271, struct ledger_result, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_result, root.round, &ledger_round_record),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
@@ -433,6 +437,8 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_skip, root.request),
     CODEC_ANY(511, struct ledger_skip, root.lineage),
+    CODEC_ANY(1270, struct ledger_skip, root.parameters),
+    CODEC_BYTES(1271, struct ledger_skip, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_skip, root.round, &ledger_round_record),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };

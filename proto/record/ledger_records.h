@@ -89,10 +89,12 @@ struct ledger_root {
     // For a dependent run, a hash of the first cause and of the jobs in between; otherwise 0. Together with
     // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.
     uint64_t lineage;
+    // parameters_tag() of the chain's values, or 0 if it has none. It is ignored when results are paired.
+    uint64_t parameters;
     struct ledger_round round; // of this run alone; it is not passed downstream
 };
 // Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
-// is its own root, which is not stored.
+// is its own root, of which only `parameters` is stored.
 struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms);
 // Returns the lineage that a run of `job` passes downstream; never 0. It extends the run's own `lineage`, or
 // begins with its `cause` if that is 0.
@@ -106,6 +108,7 @@ enum { LEDGER_MEMBER_CHANGE_SIZE = NODE_ID_SIZE + 1 + 2 * 8 }; // node, kind, ge
 struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
     struct ledger_root root; // see ledger_root_of()
+    struct bytes parameters; // the set that the root names; empty if unknown, and in the tasks of a fan-out
     struct run_id run;       // id of the run; if the claim covers several due times, of the first run
     struct node_id executor;
     uint64_t executor_generation;
@@ -147,6 +150,7 @@ extern const struct codec_record ledger_usage_record;
 struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     struct ledger_occurrence occurrence;
     struct ledger_root root; // see ledger_root_of()
+    struct bytes parameters; // as in struct ledger_claim
     struct run_id run;
     uint32_t attempt;
     uint32_t waived_count;     // as in the claim, plus one if this attempt does not count either
@@ -197,6 +201,7 @@ int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t inde
 struct ledger_skip {
     struct ledger_occurrence occurrence; // the first occurrence that this record covers
     struct ledger_root root;             // see ledger_root_of()
+    struct bytes parameters;             // as in struct ledger_claim
     int64_t triggered_ms;                // as in struct ledger_claim
     int64_t last_due_ms;
     uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms

@@ -186,6 +186,7 @@ static struct print_text describe_type(const struct job_key *row)
         [JOB_FIELD_PATHS] = "path or list of paths",
         [JOB_FIELD_ARGUMENTS] = "list of strings",
         [JOB_FIELD_ENVIRONMENT] = "map of strings",
+        [JOB_FIELD_PARAMETERS] = "map of [parameters](../guides/parameters.md)",
         [JOB_FIELD_NODES] = "name",
         [JOB_FIELD_CONDITION] = NULL,
     };
@@ -235,6 +236,7 @@ static struct print_text describe_limits(const struct job_field *field)
     case JOB_FIELD_INSTANTS:
     case JOB_FIELD_PATTERNS:
     case JOB_FIELD_ARGUMENTS:
+    case JOB_FIELD_PARAMETERS:
     case JOB_FIELD_ENVIRONMENT:
     case JOB_FIELD_NODES:
         return print_format("up to %" PRIu64 " entries", field->max);
@@ -247,6 +249,8 @@ static void print_key(const struct job_key *row)
 {
     const struct command_option *option = &row->option;
     bool is_first = row == job_keys_find(row->name);
+    if (!is_first && row->field->kind == JOB_FIELD_PARAMETERS) // these options have no key of their own
+        return;
     if (!option->help || !option->help[0]) {
         fprintf(stderr, "reference: the key %s %s has no description\n", row->name,
                 row->subkey ? row->subkey : "");

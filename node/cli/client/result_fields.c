@@ -2,6 +2,7 @@
 
 #include "node/core/event.h"
 #include "node/ledger/row_accessors.h"
+#include "proto/record/parameters.h"
 #include "proto/record/signed_envelope.h"
 
 #include <string.h>
@@ -15,7 +16,8 @@ static bool is_wanted(const struct event_row *row, const struct result_query *qu
     if (query->run)
         return row->kind == EVENT_ROW_RESULT && run_id_equal(&row->is.result.run, query->run) &&
                (row->is.result.values.size || row->is.result.files.size_bytes);
-    return hash_equal(&row_occurrence(row)->cause, query->cause) && row_cause_record(row).size;
+    return hash_equal(&row_occurrence(row)->cause, query->cause) &&
+           (query->wants_parameters ? row_parameters(row) : row_cause_record(row)).size;
 }
 
 bool result_fetch(struct client *client, const struct result_query *query, struct arena *arena,
@@ -57,4 +59,13 @@ struct bytes result_fetch_field(struct client *client, const struct result_query
     if (!result_fetch(client, query, arena, &row))
         return (struct bytes){0};
     return query->run ? row.is.result.values : row_cause_record(&row);
+}
+
+bool result_fetch_parameters(struct client *client, const struct control_run *run, struct arena *arena,
+                             struct parameter_set *ret_set)
+{
+    const struct result_query query = {run->job, .cause = &run->cause, .wants_parameters = true};
+    struct event_row row;
+    return run->has_parameters && result_fetch(client, &query, arena, &row) &&
+           parameters_open(row_parameters(&row), arena, ret_set);
 }

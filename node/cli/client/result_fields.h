@@ -5,12 +5,14 @@
 #include "node/cli/client/client.h"
 
 struct event_row;
+struct parameter_set;
 
 struct result_query { // set one of `run` and `cause`
     const char *job;
     int64_t listed_ms;        // the time under which the history lists the run, or slightly later
     const struct run_id *run; // asks for the values that this attempt wrote (proto/record/step_values.h)
     const struct hash *cause; // asks for the event, run request or member change of the run with this cause
+    bool wants_parameters;    // with `cause`: asks for its parameter set instead
 };
 
 // Returns the field, copied to `arena`. It is empty if the run has none or the query fails.
@@ -18,5 +20,8 @@ struct bytes result_fetch_field(struct client *client, const struct result_query
 // Finds the item that has that field, or files. It is valid as long as `arena`, and is not verified.
 bool result_fetch(struct client *client, const struct result_query *query, struct arena *arena,
                   struct event_row *ret_row);
+// Finds the values of the run's chain, likewise. Returns false if it has none or they cannot be found.
+bool result_fetch_parameters(struct client *client, const struct control_run *run, struct arena *arena,
+                             struct parameter_set *ret_set);
 
 #endif

@@ -9,6 +9,7 @@
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_input_syntax.h"
 #include "node/cli/jobfile/job_keys.h"
+#include "node/cli/jobfile/job_params_syntax.h"
 #include "node/cli/jobfile/job_script_syntax.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/jobfile/zone_file.h"
@@ -216,7 +217,9 @@ int add_options_read(const struct command_line *line, const struct job_file_node
     if (command_line_has(line, "at-most-once") && command_line_has(line, "guarantee"))
         return print_usage("--at-most-once and --guarantee cannot be used together");
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
-        if (is_enabled(line, before, key))
+        if (key->field->kind == JOB_FIELD_PARAMETERS)
+            RETURN_IF_ERROR(job_params_read_options(line, before, arena, map));
+        else if (is_enabled(line, before, key))
             RETURN_IF_ERROR(add_key(line, key, arena, map));
     return add_command(line, !before, arena, map);
 }

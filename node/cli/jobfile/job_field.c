@@ -243,6 +243,7 @@ bool job_field_read(struct job_reading *reading, const struct job_field *field, 
     void *member = (reading->trigger ? (char *)reading->trigger : (char *)definition) + field->offset;
     uint64_t number;
     switch (field->kind) {
+    case JOB_FIELD_PARAMETERS:
     case JOB_FIELD_PATHS:
     case JOB_FIELD_MAP:
         return job_value_is(value, node, JOB_FILE_MAP, "a map");

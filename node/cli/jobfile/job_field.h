@@ -33,6 +33,7 @@ enum job_field_kind {
     JOB_FIELD_PATHS,       // one or a list; needs the hooks of its key
     JOB_FIELD_ARGUMENTS,   // the definition's argv
     JOB_FIELD_ENVIRONMENT, // the definition's environment
+    JOB_FIELD_PARAMETERS,  // the definition's parameters; needs the hooks of its key
     JOB_FIELD_SECRETS,     // the definition's secrets; the field's `max` holds their `is_file`
     JOB_FIELD_NODES,       // the definition's not_nodes
     JOB_FIELD_CONDITION,   // one condition under `when:`; the field's `max` holds its enum conditions_kind

@@ -5,6 +5,7 @@
 
 #include "node/cli/jobfile/job_files_syntax.h"
 #include "node/cli/jobfile/job_input_syntax.h"
+#include "node/cli/jobfile/job_params_syntax.h"
 #include "node/cli/jobfile/job_script_syntax.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
@@ -342,6 +343,14 @@ const struct job_key job_keys[] = {
     {"secret_files", NULL, TYPE(SECRETS, true),
      OPTION("secret-file", "[VAR=]NAME", "set the variable VAR, by default NAME_FILE, to the path of a file "
             "in memory that holds this secret", REPEATABLE)},
+    {"params", NULL, TYPE(PARAMETERS, LIMIT_PARAMETER_COUNT_MAX),
+     OPTION("param", "NAME=DEFAULT", "declare a variable that `run --param`, an event or a webhook may set for a "
+            "whole chain", REPEATABLE), .read = job_params_read, .print = job_params_print},
+    {"params", NULL, TYPE(PARAMETERS, LIMIT_PARAMETER_COUNT_MAX),
+     OPTION("param-values", "NAME=A,B", "the allowed values of a parameter; the word any allows all text",
+            REPEATABLE, .default_text = "text without special characters")},
+    {"params", NULL, TYPE(PARAMETERS, LIMIT_PARAMETER_COUNT_MAX),
+     OPTION("param-description", "NAME=TEXT", "what a parameter means, for the web page's form", REPEATABLE)},
     {"stdin", NULL, TYPE(TEXT, LIMIT_DEFINITION_SIZE_MAX),
      OPTION("stdin", "TEXT|event", "text for standard input, which `--stdin -` reads from a pipe or file; "
             "the word event passes the data of the "

@@ -84,6 +84,15 @@ static json_t *integer(const struct job_field *field)
                      field->max < INT64_MAX ? json_integer((json_int_t)field->max) : NULL);
 }
 
+static json_t *parameter_schema(void)
+{
+    json_t *map =
+        map_with(json_pack("{s:o, s:o, s:o}", "default", reference("text"), "description", reference("text"),
+                           "values", either(words("any"), list_of(reference("text")))));
+    json_object_set_new(map, "required", json_pack("[s]", "default"));
+    return map;
+}
+
 static json_t *row_schema(const struct job_key *row)
 {
     const char *choices = row->option.argument;
@@ -121,6 +130,8 @@ static json_t *row_schema(const struct job_key *row)
         return one_or_more(reference("text"));
     case JOB_FIELD_ARGUMENTS:
         return list_of(reference("text"));
+    case JOB_FIELD_PARAMETERS:
+        return map_of(either(reference("text"), parameter_schema()));
     case JOB_FIELD_SECRETS:
         return either(one_or_more(reference("text")), reference("map"));
     default:

@@ -67,6 +67,8 @@ static int unset(const struct command_line *line, const char *typed, struct job_
     bool is_removed = false;
     if (!add_options_has(option.text))
         return refuse_unset(line, option.text);
+    if (name_is_listed(option.text, "param-values,param-description"))
+        return print_usage("--unset %.60s: use `--%s NAME=` instead", typed, option.text);
     // An option such as --throttle has a row for each kind of trigger that it refines.
     for (const struct job_key *row = job_keys; row->name; row++)
         if (row->option.name && command_option_is_named(&row->option, bytes_of_text(option.text)))

@@ -8,20 +8,19 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 
-static int read_variables(const struct command_line *line, struct run_options *storage,
+static int read_variables(const struct command_line *line, const char *option, struct run_options *storage,
                           struct run_request *request)
 {
     const char *text;
     request->variables = storage->variables;
-    for (size_t i = 0; (text = command_line_find_nth(line, "env", i)); i++) {
-        if (i == RUN_REQUEST_VARIABLE_COUNT_MAX)
-            return print_usage(
-                "--env: a manual run accepts at most %d variables; put the others into the job",
-                RUN_REQUEST_VARIABLE_COUNT_MAX);
+    for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
+        if (request->variable_count == RUN_REQUEST_VARIABLE_COUNT_MAX)
+            return print_usage("--%s: a run accepts at most %d variables; put the others into the job",
+                               option, RUN_REQUEST_VARIABLE_COUNT_MAX);
         storage->variables[request->variable_count++] = text;
-        const char *problem = run_request_variable_problem(request, i);
+        const char *problem = run_request_variable_problem(request, request->variable_count - 1);
         if (problem)
-            return print_usage("--env: `%.*s` %s", (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
+            return print_usage("--%s: `%.*s` %s", option, (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
                                problem);
     }
     return COMMAND_DONE;
@@ -56,11 +55,11 @@ static bool are_utf8(const char *const *words, size_t count)
     return true;
 }
 
-static int check_changes(const struct command_line *line, const struct run_request *request)
+int run_options_read_variables(const struct command_line *line, struct run_options *storage,
+                               struct run_request *request)
 {
-    if (command_line_has(line, "from"))
-        return print_usage(
-            "--from: a backfill always runs the job as it is defined; omit --env, --data and arguments");
+    RETURN_IF_ERROR(read_variables(line, "param", storage, request));
+    RETURN_IF_ERROR(read_variables(line, "env", storage, request));
     if (request->argument_count > RUN_REQUEST_ARGUMENT_COUNT_MAX)
         return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
                            request->argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX);
@@ -74,19 +73,14 @@ static int check_changes(const struct command_line *line, const struct run_reque
     return COMMAND_DONE;
 }
 
-static int read_changes(const struct command_line *line, const struct session *session,
-                        struct run_options *storage, struct run_request *request)
+int run_options_name_user(const struct command_line *line, const struct session *session,
+                          struct run_request *request)
 {
-    const struct definition *definition = &session->view.signed_.definition;
-    request->has_arguments = line->has_rest;
-    request->arguments = line->rest;
-    request->argument_count = line->rest_count;
-    RETURN_IF_ERROR(read_variables(line, storage, request));
-    RETURN_IF_ERROR(read_data(line, session, request));
     if (!request->has_arguments && !request->variable_count && !request->data.size)
         return COMMAND_DONE;
-    memcpy(request->user, definition->user, sizeof request->user);
-    RETURN_IF_ERROR(check_changes(line, request));
+    if (command_line_has(line, "from"))
+        return print_usage("--from: a backfill runs the command as it is defined; omit --data and arguments");
+    memcpy(request->user, session->view.signed_.definition.user, sizeof request->user);
     return sign_check(&session->signer, SCOPE_DEFINE, request->namespace_name, request->user);
 }
 
@@ -199,7 +193,11 @@ int run_options_read(const struct command_line *line, struct session *session, s
                      struct run_request *request)
 {
     const char *node = command_line_find(line, "on");
-    RETURN_IF_ERROR(read_changes(line, session, storage, request));
+    request->has_arguments = line->has_rest;
+    request->arguments = line->rest;
+    request->argument_count = line->rest_count;
+    RETURN_IF_ERROR(run_options_read_variables(line, storage, request));
+    RETURN_IF_ERROR(read_data(line, session, request));
     if (node)
         RETURN_IF_ERROR(read_target(node, session, storage, request));
     warn_of_input(line, &session->view);

@@ -9,6 +9,8 @@
 #include "node/io/json/json_slice.h"
 #include "proto/base/text.h"
 #include "proto/record/definition.h"
+#include "proto/record/parameters.h"
+#include "proto/record/step_values.h"
 
 // Where well-known senders put the delivery id. The first row that a request has counts.
 static const struct {
@@ -60,6 +62,20 @@ static void add_string(const char *text, struct buffer *out)
     buffer_add_text(out, encoded ? encoded : "null");
 }
 
+// Returns the body as JSON, or nothing if it is neither JSON nor a form.
+static struct bytes parse_body(struct reading *reading)
+{
+    const struct webhook_request *request = reading->request;
+    if (!reading->is_parsed) {
+        const char *type =
+            request->is_get ? WEBHOOK_FORM_TYPE : http_find_header(request->client, "Content-Type");
+        reading->document =
+            webhook_body_parse(request->body, type ? type : "", request->budget, &reading->storage);
+        reading->is_parsed = true;
+    }
+    return reading->document;
+}
+
 // Appends a header or a field as JSON. Returns false for a field if the body is neither JSON nor a form.
 static bool add_part(struct reading *reading, const char *part, struct buffer *out)
 {
@@ -69,14 +85,7 @@ static bool add_part(struct reading *reading, const char *part, struct buffer *o
         add_string(http_find_header(request->client, header), out);
         return true;
     }
-    if (!reading->is_parsed) {
-        const char *type =
-            request->is_get ? WEBHOOK_FORM_TYPE : http_find_header(request->client, "Content-Type");
-        reading->document =
-            webhook_body_parse(request->body, type ? type : "", request->budget, &reading->storage);
-        reading->is_parsed = true;
-    }
-    if (reading->document.size)
+    if (parse_body(reading).size)
         slice_select(reading->document, part, request->budget, out);
     return reading->document.size > 0;
 }
@@ -176,6 +185,59 @@ static enum webhook_outcome select_fields(struct reading *reading, const char *f
     return WEBHOOK_ACCEPTED;
 }
 
+// Appends the members of a JSON object that are among `names`, or all if that is NULL. Returns false if one
+// is not text, or they are too long.
+static bool add_values(struct bytes object, const char *names, struct work_budget *budget, struct buffer *out)
+{
+    for (struct slice_item item = {0}; object.size && slice_next(object, &item) && item.key.size;) {
+        CLEANUP(buffer_deinit) struct buffer entry = {0};
+        if (!work_budget_spend(budget, SLICE_ITEM_STEPS + (names ? strlen(names) : 0)))
+            return false;
+        slice_add_text(item.key, &entry);
+        const bool is_name = values_is_key(buffer_view(&entry));
+        buffer_add_u8(&entry, 0);
+        if (names && !(is_name && name_is_listed((const char *)entry.data, names)))
+            continue;
+        entry.data[entry.size - 1] = '=';
+        slice_add_text(item.value, &entry);
+        if (!is_name || out->size + entry.size > PARAMETERS_WEBHOOK_SIZE_MAX ||
+            !name_is_text(buffer_view(&entry), SIZE_MAX))
+            return false;
+        buffer_add(out, entry.data, entry.size);
+        buffer_add_u8(out, 0);
+    }
+    return true;
+}
+
+static size_t count_words(struct bytes text, uint8_t separator)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < text.size; i++)
+        count += text.data[i] != separator && (i == 0 || text.data[i - 1] == separator);
+    return count;
+}
+
+// All fields of a POST's query are parameters. The body may have other fields too.
+static enum webhook_outcome read_values(struct reading *reading, const struct webhook_endpoint *endpoint,
+                                        struct buffer *out)
+{
+    CLEANUP(buffer_deinit) struct buffer storage = {0};
+    const struct webhook_request *request = reading->request;
+    if (request->query.size) {
+        if (endpoint->needs_signature)
+            return WEBHOOK_UNSIGNED_PARAMETER;
+        const struct bytes query =
+            webhook_body_parse(request->query, WEBHOOK_FORM_TYPE, request->budget, &storage);
+        if (!add_values(query, NULL, request->budget, out) ||
+            count_words(buffer_view(out), 0) != count_words(request->query, '&')) // one could not be decoded
+            return WEBHOOK_BAD_PARAMETER;
+    }
+    if (request->body.size && !parse_body(reading).size && !out->size) // the sender may have meant some
+        return WEBHOOK_NOT_JSON;
+    return add_values(reading->document, endpoint->parameters, request->budget, out) ? WEBHOOK_ACCEPTED
+                                                                                     : WEBHOOK_BAD_PARAMETER;
+}
+
 static enum webhook_outcome read_request(const struct webhook_endpoint *endpoint,
                                          const struct webhook_request *request, struct webhook_report *report)
 {
@@ -190,6 +252,8 @@ static enum webhook_outcome read_request(const struct webhook_endpoint *endpoint
         outcome = apply_filters(&reading, endpoint->filters);
     if (outcome == WEBHOOK_ACCEPTED)
         outcome = identify(&reading, endpoint->id, &covered, &report->id);
+    if (outcome == WEBHOOK_ACCEPTED && endpoint->parameters[0])
+        outcome = read_values(&reading, endpoint, &report->values);
     if (outcome != WEBHOOK_ACCEPTED || endpoint->drops_body)
         return outcome;
     if (endpoint->fields[0])
@@ -203,6 +267,12 @@ enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
 {
     const enum webhook_outcome outcome = read_request(endpoint, request, report);
     return request->budget->is_exceeded ? WEBHOOK_TOO_COMPLEX : outcome;
+}
+
+void webhook_report_deinit(struct webhook_report *report)
+{
+    buffer_deinit(&report->data);
+    buffer_deinit(&report->values);
 }
 
 void webhook_respond(struct http_client *client, enum webhook_outcome outcome)

@@ -21,12 +21,14 @@ struct webhook_request {
     bool is_get; // `body` is the query
     int64_t wall_ms;
     struct work_budget *budget; // borrowed; pays for signatures, forms, paths and patterns
+    struct bytes query;         // of a POST
 };
 
-// Checks the signature and the filters, and fills in `id`, `signed_hash` and `data` of the report. Returns
-// WEBHOOK_ACCEPTED or the reason to start nothing. The caller frees the data in both cases.
+// Checks the signature and the filters, and fills in `id`, `signed_hash`, `data` and `values` of the report.
+// Returns WEBHOOK_ACCEPTED or the reason to start nothing. The caller deinitializes the report in both cases.
 enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
                                   const struct webhook_request *request, struct webhook_report *report);
+void webhook_report_deinit(struct webhook_report *report);
 void webhook_respond(struct http_client *client, enum webhook_outcome outcome);
 
 #endif

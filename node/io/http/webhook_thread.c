@@ -234,8 +234,9 @@ static enum webhook_outcome read_within_share(struct webhook_thread *thread,
         return WEBHOOK_KEY_BUSY;
     struct work_budget budget = {.step_count = WEBHOOK_STEP_COUNT_MAX};
     const bool is_get = strcmp(request->method, "GET") == 0;
-    const struct webhook_request input = {client, is_get ? bytes_of_text(request->query) : request->body,
-                                          is_get, clock_wall_ms(), &budget};
+    const struct webhook_request input = {client,  is_get ? bytes_of_text(request->query) : request->body,
+                                          is_get,  clock_wall_ms(),
+                                          &budget, bytes_of_text(is_get ? "" : request->query)};
     const uint64_t began_ns = clock_cpu_ns();
     const enum webhook_outcome outcome = webhook_read(endpoint, &input, report);
     share->reading_ms += clock_now_ms() - began_ms;
@@ -269,7 +270,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     }
     report.client = outcome == WEBHOOK_ACCEPTED ? begin_call(thread, client) : 0;
     if (!report.client) {
-        buffer_deinit(&report.data);
+        webhook_report_deinit(&report);
         refuse(http, client, endpoint, outcome == WEBHOOK_ACCEPTED ? WEBHOOK_BUSY : outcome);
         return;
     }
@@ -476,7 +477,7 @@ static void on_reports(uv_async_t *wake)
     pthread_mutex_unlock(&thread->mutex);
     for (size_t i = 0; i < count; i++) {
         feed_event(thread->feed, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &reports[i]});
-        buffer_deinit(&reports[i].data);
+        webhook_report_deinit(&reports[i]);
     }
     free(reports);
 }
@@ -582,7 +583,7 @@ static void thread_free(uv_handle_t *handle)
 {
     struct webhook_thread *thread = handle->data;
     for (size_t i = 0; i < thread->report_count; i++)
-        buffer_deinit(&thread->reports[i].data);
+        webhook_report_deinit(&thread->reports[i]);
     free(thread->reports);
     free(thread->shares);
     free(thread->endpoints.items);

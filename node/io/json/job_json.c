@@ -4,6 +4,7 @@
 #include "node/calendar/text/job_text.h"
 #include "node/io/json/field_json.h"
 #include "proto/local/control_protocol.h"
+#include "proto/record/parameters.h"
 #include "proto/record/signed_envelope.h"
 
 static void describe_calendar(struct object out, const struct definition_trigger *trigger)
@@ -71,12 +72,24 @@ static void describe_trigger(struct object out, const void *item)
         object_count(out, "throttle_ms", trigger->throttle_ms);
 }
 
+static void describe_parameter(struct object out, const void *item)
+{
+    const struct parameter *parameter = item;
+    object_text(out, "name", parameter->name);
+    object_text(out, "default", parameter->default_value);
+    object_text_or_null(out, "description", parameter->description ? parameter->description : "");
+    object_texts(out, "values", parameter->choices, parameter->choice_count);
+    object_bool(out, "any_value", parameter->is_raw);
+}
+
 static void describe_definition(struct object out, const struct definition *definition)
 {
     const struct spread *spread = &definition->fanout;
     object_text(out, "namespace", definition->namespace_name);
     object_list(out, "triggers", OBJECT_ARRAY(definition->triggers, definition->trigger_count),
                 describe_trigger);
+    object_list(out, "params", OBJECT_ARRAY(definition->parameters, definition->parameter_count),
+                describe_parameter);
     object_text(out, "zone", definition->zone);
     object_labels(out, "where", &definition->where);
     object_text_or_null(out, "node", definition->node);

@@ -82,6 +82,14 @@ int check_permission(struct check *check, enum reason_code code, const struct no
     return permission == PERMISSION_GRANTED ? 0 : check_deny(check, code, permission_text(permission));
 }
 
+int check_policies(struct check *check)
+{
+    for (size_t i = 0; i < COUNT_OF(check->context->policies); i++)
+        if (!policy_allows(check->context->policies[i], &check->definition, &check->reason))
+            return CHECK_DENIED;
+    return 0;
+}
+
 int64_t check_wall_ms(const struct check *check)
 {
     return check->context->wall_ms + check->start->clock_offset_ms;

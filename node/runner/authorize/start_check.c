@@ -100,6 +100,7 @@ static void init_check(struct check *check, const struct check_context *context,
     if (!check->entry)
         return;
     identify_occurrence(check);
+    check_add_defaults(check);
     check->command_hash = hash_command(&check->definition);
     if (check->definition.is_upgrade) // its command downloads only what this node needs
         check->definition.files = (struct definition_files){0};
@@ -223,9 +224,8 @@ static int rule_permission(struct check *check)
         outcome = check_run_request(check);
     if (outcome == 0)
         outcome = check_task_arguments(check);
-    for (size_t i = 0; outcome == 0 && i < COUNT_OF(check->context->policies); i++)
-        if (!policy_allows(check->context->policies[i], &check->definition, &check->reason))
-            outcome = CHECK_DENIED;
+    if (outcome == 0)
+        outcome = check_policies(check);
     return outcome ? outcome : verify_user(check);
 }
 
@@ -446,7 +446,7 @@ static int rule_at_most_once(struct check *check)
 
 static int rule_environment(struct check *check)
 {
-    if (check_inputs(check))
+    if (check_parameters(check) || check_inputs(check))
         return CHECK_DENIED;
     for (size_t i = 0; i < check->definition.environment_count; i++)
         if (strncmp(check->definition.environment[i].key, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) ==

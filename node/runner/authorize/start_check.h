@@ -105,6 +105,7 @@ struct check {
     bool is_paused;                        // the job is paused, which `allows_pause` lets pass
     const struct watch_batch *file_change; // changed files that trigger the run, or NULL
     const char *file_path;                 // the watched path that has them
+    struct node_id overrider; // the key whose parameter set overrides the job's variables, or zero
     // What the job's commands get besides their environment; set by check_secrets()
     struct opened_secrets secrets;
     struct env_file env_file;
@@ -189,6 +190,12 @@ int check_task_arguments(struct check *check);
 // Finds the files of the run that a verified request repeats, if it asks for them. They come from the
 // runner's own state, never from the request.
 int check_repeated_files(struct check *check);
+// Applies the local policies to `definition` as it is now.
+int check_policies(struct check *check);
+// Adds the defaults of the job's parameters to the environment in `definition`.
+void check_add_defaults(struct check *check);
+// Adds the values of the run's chain to that environment, or denies the start (runner rule 7).
+int check_parameters(struct check *check);
 // Adds the job's inputs to the environment in `definition`, or denies the start (runner rule 7).
 int check_inputs(struct check *check);
 // Fills in `secrets` and `env_file`, or denies the start (runner rule 7). May also return CHECK_NEED.

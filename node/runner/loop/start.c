@@ -118,7 +118,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
 static struct run_authority authority_of(const struct check *check)
 {
     const struct proofs_request *request = check->request;
-    struct run_authority authority = {.definer = check->entry->signer, .command = check->command_hash};
+    struct run_authority authority = {
+        .definer = check->entry->signer, .requester = check->overrider, .command = check->command_hash};
     memcpy(authority.job, check->occurrence.job, sizeof authority.job);
     // Adopting a job also adopts its signer's own manual runs, unless they override the command.
     if (request && (!node_id_equal(&request->signer, &authority.definer) ||

@@ -5,11 +5,17 @@
 #include "proto/base/sorted_array.h"
 #include "proto/local/runner_frame.h"
 
+static void result_deinit(struct proofs_result *result)
+{
+    buffer_deinit(&result->values);
+    buffer_deinit(&result->parameters);
+}
+
 static void cause_deinit(struct proofs_cause *cause)
 {
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++) {
         if (cause->results[i])
-            buffer_deinit(&cause->results[i]->values);
+            result_deinit(cause->results[i]);
         free(cause->results[i]);
     }
 }
@@ -81,7 +87,10 @@ void proofs_add_event(struct proofs *proofs, const struct proofs_event *event)
     *slot = *event;
     slot->data = (struct buffer){0};
     buffer_add(&slot->data, event->event.data.data, event->event.data.size);
-    slot->event.data = buffer_view(&slot->data);
+    buffer_add(&slot->data, event->event.parameters.data, event->event.parameters.size);
+    struct reader reader = reader_of(buffer_view(&slot->data));
+    slot->event.data = reader_bytes(&reader, event->event.data.size);
+    slot->event.parameters = reader.rest;
 }
 
 struct proofs_cause *proofs_find_cause(const struct proofs *proofs, const struct hash *cause)
@@ -112,7 +121,7 @@ void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t 
     assert(index < LIMIT_UPSTREAM_COUNT_MAX);
     if (!item->results[index])
         item->results[index] = base_alloc(1, sizeof *item->results[index]);
-    buffer_deinit(&item->results[index]->values);
+    result_deinit(item->results[index]);
     *item->results[index] = *result;
     item->results[index]->upstream.job = NULL;
 }

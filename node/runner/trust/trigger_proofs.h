@@ -33,7 +33,7 @@ struct proofs_event {
     struct hash id;
     struct node_id signer;
     bool is_from_node;         // signed by a node rather than an operator
-    struct event_record event; // the event; its payload points into `data`
+    struct event_record event; // the event; its data and parameters point into `data`
     struct buffer data;        // owned
 };
 
@@ -50,6 +50,7 @@ struct proofs_result {
     struct content_ref files;   // what the run has collected
     bool has_failed_collection; // so `files` lacks some or all of what the command has left
     struct buffer values;       // owned; what the run wrote to $KATYDID_OUTPUT
+    struct buffer parameters;   // owned; the chain's parameter set, not verified
 };
 
 struct proofs_cause {
@@ -79,7 +80,7 @@ struct proofs_cause *proofs_find_cause(const struct proofs *proofs, const struct
 // Stores a run request and takes ownership of its arena. Does neither if the request is already stored.
 void proofs_add_request(struct proofs *proofs, struct proofs_request *request);
 void proofs_add_event(struct proofs *proofs, const struct proofs_event *event); // copies the data
-// Takes ownership of the result's values.
+// Takes ownership of the result's buffers.
 void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t index,
                        const struct proofs_result *result);
 

@@ -239,7 +239,8 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
     request->target_count = 0;
     // Free the run request's decoded data, which is needed only if it is a retry or overrides the job's
     // arguments or variables. This saves memory, since thousands of requests may be stored.
-    if (!run_request_changes_command(request) && !run_request_is_retry(request)) {
+    if (!run_request_changes_command(request) && !run_request_is_retry(request) &&
+        !request->parameters.size) {
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
     }
@@ -331,6 +332,7 @@ static struct proofs_result result_of(const struct event_row *row)
                                    .is_task = run_target_of(&occurrence->target) != RUN_ANY_NODE,
                                    .upstream = upstream_result_of(row)};
     memcpy(result.job, occurrence->job, sizeof result.job);
+    buffer_add(&result.parameters, row_parameters(row).data, row_parameters(row).size);
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
         result.files = row->is.result.files;

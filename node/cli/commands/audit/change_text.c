@@ -17,6 +17,7 @@
 #include "node/os/clock.h"
 #include "node/runner/exec/spawn.h"
 #include "proto/base/text.h"
+#include "proto/record/parameters.h"
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
 
@@ -278,6 +279,9 @@ static void describe_request(struct session *session, const struct change *chang
     if (request.user[0])
         SAY(out, "as %s", request.user);
     say_words(out, "with ", request.variables, request.variable_count);
+    struct parameter_set set;
+    if (parameters_open(request.parameters, &request_arena, &set))
+        say_words(out, "with ", set.values, set.count);
     say_words(out, "-- ", request.arguments, request.argument_count);
     if (request.has_arguments && !request.argument_count)
         SAY(out, "%s", "without arguments");
@@ -297,7 +301,8 @@ bool change_text_is_plain_start(const struct change *change)
         return false;
     DECODE(run_request, change, request);
     return request.action == RUN_REQUEST_RUN && !run_request_changes_command(&request) &&
-           !run_request_is_retry(&request) && !request.until_ms && !postponed_ms(change, &request);
+           !request.parameters.size && !run_request_is_retry(&request) && !request.until_ms &&
+           !postponed_ms(change, &request);
 }
 
 static void set_subject(struct change_text *out, const char *namespace_name, const char *name)

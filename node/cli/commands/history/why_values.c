@@ -7,6 +7,7 @@
 #include "node/cli/output/result.h"
 #include "node/cli/output/task_rows.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/record/parameters.h"
 #include "proto/record/step_values.h"
 
 #include <string.h>
@@ -81,12 +82,25 @@ static void add_inputs(struct search *search, const struct control_run *row)
     }
 }
 
+static void add_parameters(struct search *search, const struct control_run *row, json_t *list)
+{
+    struct parameter_set set;
+    if (!result_fetch_parameters(search->client, row, &search->arena, &set))
+        return;
+    for (size_t i = 0; i < set.count; i++) {
+        const size_t size = strcspn(set.values[i], "=");
+        add_entry(list, arena_text(&search->arena, bytes_of(set.values[i], size)),
+                  bytes_of_text(set.values[i] + size + 1), row, "");
+    }
+}
+
 void why_values_add(struct client *client, const struct definition *definition, const struct run_id *run,
                     json_t *document)
 {
     CLEANUP(task_rows_deinit) struct task_rows rows = {0};
     struct search search = {client, definition, {.ceiling = SIZE_MAX}, json_array(), json_array()};
     struct control_reply reply;
+    json_object_set_new(document, "params", json_array());
     json_object_set_new(document, "inputs", search.inputs);
     json_object_set_new(document, "outputs", search.outputs);
     if (!run)
@@ -95,6 +109,8 @@ void why_values_add(struct client *client, const struct definition *definition, 
     client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .run = id.text, .limit = 1});
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
         task_rows_add(&rows, &reply.is.run);
+    if (rows.count)
+        add_parameters(&search, rows.rows, json_object_get(document, "params"));
     const size_t count = MIN_OF(rows.count, (size_t)TASK_COUNT_MAX + 1); // the run and its tasks
     for (size_t i = 0; i < count; i++) {
         const struct control_run *row = &rows.rows[i];
@@ -120,6 +136,7 @@ static void print_list(const json_t *list, const char *what)
 
 void why_values_print(const json_t *document)
 {
+    print_list(json_object_get(document, "params"), "parameter");
     print_list(json_object_get(document, "inputs"), "input");
     print_list(json_object_get(document, "outputs"), "output");
 }

@@ -6,6 +6,7 @@
 #include "node/cli/client/event_runs.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/jobs/chain_values.h"
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
@@ -63,8 +64,10 @@ static json_t *event_document(const char *name, const struct record_id *id, json
 static int emit_signed(const struct command_line *line, struct event_record *event, uint64_t expires_ms)
 {
     CLEANUP(session_close) struct session session = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(sign_check(&session.signer, SCOPE_TRIGGER, event->namespace_name, NULL));
+    RETURN_IF_ERROR(chain_values_for_event(&session, &arena, event));
     clock_entropy(event->random, sizeof event->random);
     event->stamp = sign_stamp(&session.signer);
     event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
@@ -113,6 +116,8 @@ int commands_emit(const struct command_line *line)
     if (command_line_has(line, "wait") && command_line_has(line, "as-node"))
         return print_usage(
             "--wait cannot be combined with --as-node; `katydid runs` shows what the event starts");
+    if (command_line_has(line, "param") && command_line_has(line, "as-node"))
+        return print_usage("--param cannot be combined with --as-node; use an operator key or a webhook");
     RETURN_IF_ERROR(read_name(line, &event));
     RETURN_IF_ERROR(option_duration(line, "expires", &expires_ms));
     if (expires_ms == 0 || expires_ms > LIMIT_EVENT_MS_MAX)

@@ -22,6 +22,7 @@
 #include "proto/base/sorted_array.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
+#include "proto/record/parameters.h"
 #include "proto/record/transient_job.h"
 
 #include <stdio.h>
@@ -273,6 +274,11 @@ static void print_request(const struct repeat *repeat)
         print_line("  argument  %s", request->arguments[i]);
     for (size_t i = 0; i < request->variable_count; i++)
         print_line("  variable  %s", request->variables[i]);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct parameter_set set;
+    if (parameters_open(request->parameters, &arena, &set))
+        for (size_t i = 0; i < set.count; i++)
+            print_line("  parameter %s", set.values[i]);
     fflush(stdout);
 }
 
@@ -347,6 +353,7 @@ int commands_retry(const struct command_line *line)
     if (is_per_node)
         RETURN_IF_ERROR(retry_tasks_choose_nodes(&repeat, command_line_find(line, "on")));
     RETURN_IF_ERROR(retry_cause_copy(&repeat));
+    RETURN_IF_ERROR(retry_parameters_copy(&repeat));
     if (!is_per_node)
         RETURN_IF_ERROR(retry_tasks_keep_files(&repeat));
     if (request->payload_bytes)

@@ -26,6 +26,8 @@ struct repeat {
 
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
+// Puts the values of the old run's chain into the request.
+int retry_parameters_copy(struct repeat *repeat) WARN_UNUSED;
 
 // The nodes of a per-node job decide for themselves, so those that did not succeed are named: all of them, or
 // the one called `only`.

@@ -18,6 +18,7 @@
 #include "node/cli/command_line_parser.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
+#include "node/cli/commands/jobs/chain_values.h"
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/commands/jobs/run_chain.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -480,6 +481,7 @@ int commands_run(const struct command_line *line)
     CLEANUP(session_close) struct session session = {0};
     struct run_request request;
     struct run_options options;
+    CLEANUP(arena_deinit) struct arena arena = {0};
     uint64_t within_ms;
     if (command_line_has(line, "print-records") &&
         (command_line_has(line, "wait") || command_line_has(line, "chain") || command_line_has(line, "from")))
@@ -491,6 +493,8 @@ int commands_run(const struct command_line *line)
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
     RETURN_IF_ERROR(run_request_prepare(line, &session, &request));
     RETURN_IF_ERROR(run_options_read(line, &session, &options, &request));
+    RETURN_IF_ERROR(chain_values_for_run(&session, &arena, &request));
+    RETURN_IF_ERROR(run_options_name_user(line, &session, &request));
     if (command_line_has(line, "from") || command_line_has(line, "until") ||
         command_line_has(line, "missing"))
         return run_backfill(line, &session, &request);

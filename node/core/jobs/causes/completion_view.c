@@ -160,6 +160,11 @@ struct ledger_root completions_derive_root(const struct upstream_trigger *of,
 {
     struct ledger_root root = upstream_key_of(of, &view->results[chosen[0]]).root;
     root.request = (struct hash){{0}};
+    const struct upstream_result *giver = &view->results[chosen[0]];
+    for (size_t i = 1; i < count; i++)
+        if (upstream_has_newer_parameters(&view->results[chosen[i]], giver))
+            giver = &view->results[chosen[i]];
+    root.parameters = giver->root.parameters;
     if (of->trigger->all) // a join has one run per key, whichever results completed it
         root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
     for (size_t i = 0; view->is_per_node && i < count; i++) {

@@ -12,6 +12,7 @@
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/jobs.h"
@@ -102,6 +103,8 @@ static void add_result(const struct pass *pass, const struct completions_item *i
         key->changed_ms = is_unsaved(key) ? key->changed_ms : self->now_ms;
         buffer_clear(&part->proof);
         completions_save(item, &part->proof);
+        if (item->result.root.parameters)
+            run_parameters_note_part(key, buffer_view(&part->proof));
         part->last_ms = ended_ms;
         key->arrived_ms = item->is_recalled ? 0 : item->arrived_ms;
         part->is_unsaved = true;
@@ -284,6 +287,7 @@ static void close_key(const struct pass *pass, struct join_key *key, enum ledger
     struct self *self = pass->sources->self;
     const struct attempts_key run = cause_key(pass->sources, pass->job, pass->of.index, &key->cause);
     const struct ledger_occurrence subject = jobs_occurrence(pass->job, &run);
+    attempts_keep_set(&pass->job->attempts, buffer_view(&key->parameters));
     const struct inquiry_cause cause = {.root = key->key.root,
                                         .at_ms = self->wall_ms,
                                         .since_ms = self->wall_ms,

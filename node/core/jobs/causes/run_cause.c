@@ -10,6 +10,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/custom_events.h"
 #include "node/core/jobs/causes/member_events.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/upstream_proof.h"
 #include "node/core/jobs/job/alert_policy.h"
@@ -65,6 +66,8 @@ int64_t cause_recorded_ms(const struct trigger_sources *sources, const struct at
 static struct ledger_root derive_root(const struct trigger_sources *sources, const struct job *job,
                                       const struct attempts_key *key)
 {
+    if (key->due_ms) // a backfill
+        return (struct ledger_root){.parameters = run_parameters_of_cause(sources, key)};
     struct ledger_root root = {.cause = key->cause};
     if (key->trigger == OCCURRENCE_RUN_REQUEST) {
         const struct table_run_request *row = jobs_find_request(sources->jobs, &key->cause);
@@ -76,17 +79,19 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
             root.request = key->cause;
     } else if (run_version_trigger_kind(sources->jobs, job, key) == DEFINITION_AFTER) {
         completions_root(sources, job, key, &root);
+        return root;
     } else {
         const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
         root.time_ms = event ? stamp_wall_ms(event->stamp) : 0;
     }
+    root.parameters = run_parameters_of_cause(sources, key);
     return root;
 }
 
 struct ledger_root cause_root(const struct trigger_sources *sources, const struct job *job,
                               const struct attempts_key *key)
 {
-    if (key->due_ms)
+    if (key->due_ms && run_kind_of_key(key) != RUN_BACKFILL)
         return (struct ledger_root){0};
     const struct attempts_key of_run = attempts_parent_of(key);
     const struct attempts_row *row = attempts_find(&job->attempts, key);

@@ -3,6 +3,7 @@
 #include "node/core/effect.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/join_tombstone.h"
@@ -39,6 +40,7 @@ static void free_key(struct join_key *key)
 {
     for (size_t i = 0; i < key->part_count; i++)
         buffer_deinit(&key->parts[i].proof);
+    buffer_deinit(&key->parameters);
     free(key->parts);
 }
 
@@ -240,6 +242,7 @@ void stored_joins_load(struct trigger_sources *sources, struct bytes value)
     struct join_key *key = stored_joins_add(stored_joins_get(sources, id), &fields, index + 1);
     if (!key->parts[index].first_ms)
         key->parts[index] = saved;
+    run_parameters_note_part(key, reader.rest);
     if (key->query && !key->parts[index].proof.size)
         buffer_add(&key->parts[index].proof, reader.rest.data, reader.rest.size);
 }

@@ -36,7 +36,8 @@ enum join_state {
 struct join_key {
     struct hash cause; // of the run that the key starts
     struct upstream_key key;
-    struct join_part *parts; // owned, by upstream job
+    struct buffer parameters; // owned; the set that `key.root` names, in case the key is given up
+    struct join_part *parts;  // owned, by upstream job
     size_t part_count;
     int64_t opened_ms;   // wall time at which the first result ended
     int64_t arrived_ms;  // that of its latest completion

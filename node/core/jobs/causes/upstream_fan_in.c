@@ -204,6 +204,11 @@ bool upstream_cause(const struct upstream_trigger *of, const struct upstream_res
     return true;
 }
 
+bool upstream_has_newer_parameters(const struct upstream_result *a, const struct upstream_result *b)
+{
+    return a->root.parameters && (!b->root.parameters || is_later(a, b));
+}
+
 bool upstream_gives_files(const struct definition *downstream, const char *job)
 {
     const char *rest = text_after(job, downstream->namespace_name);

@@ -81,6 +81,8 @@ size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_
 bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
                     struct hash *ret_cause) WARN_UNUSED;
 
+// Returns true if a join takes its parameters from `a` rather than `b`. A retry may have signed them again.
+bool upstream_has_newer_parameters(const struct upstream_result *a, const struct upstream_result *b);
 // Returns true if `downstream` takes the files that `job` collects. Files never leave their namespace.
 bool upstream_gives_files(const struct definition *downstream, const char *job);
 

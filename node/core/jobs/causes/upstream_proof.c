@@ -9,6 +9,7 @@
 #include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
@@ -103,6 +104,7 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
     for (size_t i = is_found ? found.count : 0; i-- > 0;) {
         const struct completions_item *item = view.items[found.chosen[i]];
         prove_signer(sources, item);
+        run_parameters_prove(sources, item);
         const struct ledger_occurrence downstream = jobs_occurrence(job, key);
         const struct frame frame = {.kind = FRAME_PROOF,
                                     .record = occurrence_id_of_run(&downstream).hash,

@@ -12,6 +12,8 @@
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/features.h"
+#include "proto/record/parameters.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -72,6 +74,15 @@ const struct webhook_response webhook_responses[] = {
          "reading the request takes too much work; send less, or use fewer and simpler filters and fields"},
     [WEBHOOK_KEY_BUSY] = {429, "key_busy",
                           "the job or its key has used up its share of the gateway; try again later"},
+    [WEBHOOK_BAD_PARAMETER] = {400, "bad_parameter",
+                               "a parameter is unknown, repeated, too long or has a value that is not "
+                               "allowed; see `katydid show JOB`"},
+    [WEBHOOK_UNSIGNED_PARAMETER] =
+        {400, "unsigned_parameter",
+         "the signature does not cover the query; send the parameters in the body"},
+    [WEBHOOK_PARAMETERS_UNSUPPORTED] =
+        {503, "parameters_unsupported",
+         "nodes older than 1.2 would drop the parameters; `katydid members` lists them: upgrade them"},
 };
 
 static const struct backoff LOG_INTERVAL = {LOG_INTERVAL_MS_MIN, LOG_INTERVAL_MS_MAX};
@@ -326,6 +337,9 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
     snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
     snprintf(endpoint->id, sizeof endpoint->id, "%s", settings->id ? settings->id : "");
     snprintf(endpoint->filters, sizeof endpoint->filters, "%s", settings->filters ? settings->filters : "");
+    for (size_t i = 0, at = 0; i < definition->parameter_count; i++)
+        at +=
+            (size_t)snprintf(endpoint->parameters + at, NAME_SIZE + 1, "%s,", definition->parameters[i].name);
     list->awaited_count += endpoint->port && request_secret(sources->self, webhook, definition);
     if (!is_authorized)
         webhook->state = (struct reason){0}; // `status` reports the job itself as denied
@@ -470,5 +484,32 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
         .signed_hash = delivery_of(job, &report->signed_hash)};
     memcpy(ret_event->namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(ret_event->name, definition->name, NAME_SIZE);
+    return WEBHOOK_ACCEPTED;
+}
+
+enum webhook_outcome webhooks_sign_parameters(const struct trigger_sources *sources,
+                                              const struct webhook_report *report, struct buffer *out)
+{
+    const struct definition *definition =
+        jobs_definition(sources->jobs, jobs_find(sources->jobs, report->job));
+    const char *values[LIMIT_PARAMETER_COUNT_MAX], *text = (const char *)report->values.data;
+    bool is_given[LIMIT_PARAMETER_COUNT_MAX] = {0};
+    struct parameter_set set = {.values = values};
+    for (size_t at = 0; at < report->values.size; at += strlen(text + at) + 1) {
+        const struct parameter *parameter = parameters_find(definition, text + at);
+        if (!parameter || is_given[parameter - definition->parameters] ||
+            !parameters_allow(parameter, text + at + strlen(parameter->name) + 1))
+            return WEBHOOK_BAD_PARAMETER;
+        is_given[parameter - definition->parameters] = true;
+        values[set.count++] = text + at;
+    }
+    if (!set.count)
+        return WEBHOOK_ACCEPTED;
+    for (const struct directory_node *node = NULL; (node = directory_next(&sources->self->directory, node));)
+        if (!node->is_revoked && fleet_lacks_feature(sources->fleet, &node->id, FEATURES_PARAMETERS) &&
+            fleet_state_of(sources->fleet, &node->id) != FLEET_LEFT)
+            return WEBHOOK_PARAMETERS_UNSUPPORTED;
+    memcpy(set.namespace_name, definition->namespace_name, NAME_SIZE);
+    parameters_sign(&set, &sources->self->signer, out);
     return WEBHOOK_ACCEPTED;
 }

@@ -42,6 +42,9 @@ enum webhook_outcome {
     WEBHOOK_UNAVAILABLE,
     WEBHOOK_TOO_COMPLEX,
     WEBHOOK_KEY_BUSY,
+    WEBHOOK_BAD_PARAMETER,
+    WEBHOOK_UNSIGNED_PARAMETER,
+    WEBHOOK_PARAMETERS_UNSUPPORTED,
     WEBHOOK_OUTCOME_COUNT,
 };
 
@@ -68,6 +71,7 @@ struct webhook_endpoint {    // a copy of struct definition_webhook without poin
     uint16_t port;            // 0 if this node is named as a gateway but may not be one
     bool is_loopback, drops_body, allows_get, needs_signature;
     char fields[LIMIT_TEXT_SIZE_MAX + 1], id[LIMIT_TEXT_SIZE_MAX + 1], filters[LIMIT_TEXT_SIZE_MAX + 1];
+    char parameters[LIMIT_PARAMETER_COUNT_MAX * NAME_SIZE + 1]; // the job's, each name followed by a comma
     struct webhook_secret secret;
 };
 
@@ -79,6 +83,7 @@ struct webhook_report {
     struct hash token, id;   // hashes of the token and of the delivery id; `id` is zero if there is none
     struct hash signed_hash; // of the bytes that the signature covers; zero without a secret
     struct buffer data;      // at most LIMIT_PAYLOAD_SIZE_MAX
+    struct buffer values;    // "NAME=VALUE" and a zero byte for each parameter; not validated
     // WEBHOOK_REFUSALS: requests that the listener has answered itself
     enum webhook_outcome outcome;
     uint64_t count;
@@ -130,6 +135,10 @@ void webhooks_refresh(struct trigger_sources *sources);
 // report's data.
 enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
                                     const struct webhook_report *report, struct event_record *ret_event);
+// Checks the values of an admitted request, and appends them to `out` as a signed parameter set if it has
+// any.
+enum webhook_outcome webhooks_sign_parameters(const struct trigger_sources *sources,
+                                              const struct webhook_report *report, struct buffer *out);
 // Records that `count` requests were refused. Does nothing if this node is no gateway of the job.
 void webhooks_count(struct trigger_sources *sources, const char *job, enum webhook_outcome outcome,
                     uint64_t count);

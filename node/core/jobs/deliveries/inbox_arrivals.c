@@ -24,7 +24,8 @@ struct inbox_arrival {
     enum arrival_state state;
     enum delivery_outcome outcome;
     struct delivery_submission submission; // only `event` is set for a copy
-    struct buffer bytes; // owned; the data until it is signed, and then the record until it is written
+    // Owned; the data and parameters until they are signed, and then the record until it is written
+    struct buffer bytes;
     struct hash id;
     struct node_id from; // the sender of a copy
     struct range range;  // has only the right length until a request is signed
@@ -128,6 +129,7 @@ void deliveries_submit(struct deliveries *deliveries, struct job *job,
     }
     struct inbox_arrival *arrival =
         append(inbox, (struct inbox_arrival){.submission = *submission, .range = range}, submission->data);
+    buffer_add(&arrival->bytes, submission->event.parameters.data, submission->event.parameters.size);
     if (is_known)
         discard(inbox, arrival, DELIVERY_ACCEPTED);
     else if (!hash_is_zero(&submission->event.delivery))
@@ -157,7 +159,9 @@ static void sign(struct inbox *inbox, const struct job *job, struct inbox_arriva
     const bool is_named = name_split_job(job->name, event->namespace_name, event->name);
     assert(is_named);
     event->incarnation = job->incarnation;
-    event->data = buffer_view(&data);
+    struct reader reader = reader_of(buffer_view(&data));
+    event->data = reader_bytes(&reader, data.size - event->parameters.size);
+    event->parameters = reader.rest;
     if (data.size > LIMIT_EVENT_DATA_SIZE_MAX) {
         event->payload = content_put(&inbox->deliveries->ledger->contents, job, event->data);
         event->data = (struct bytes){0};
@@ -166,7 +170,7 @@ static void sign(struct inbox *inbox, const struct job *job, struct inbox_arriva
         number(inbox, arrival);
     event->expires_ms = stamp_wall_ms(event->stamp) + LIMIT_EVENT_MS_MAX;
     event_record_encode(event, &body);
-    event->data = (struct bytes){0};
+    event->data = event->parameters = (struct bytes){0};
     arrival->bytes = (struct buffer){0};
     arrival->id =
         envelope_sign(&inbox->deliveries->self->signer, ENVELOPE_EVENT, buffer_view(&body), &arrival->bytes)

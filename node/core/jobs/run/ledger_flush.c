@@ -9,6 +9,7 @@
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/stored_joins.h"
 #include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/job/job_outcomes.h"
@@ -83,11 +84,14 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
         if (batch->kind == ENVELOPE_RESULT)
             values_size += batch->items.results[count].absent_count * (NODE_ID_SIZE + 3) +
                            batch->items.results[count].values.size +
-                           batch->items.results[count].cause_record.size;
+                           batch->items.results[count].cause_record.size +
+                           batch->items.results[count].parameters.size;
         else if (batch->kind == ENVELOPE_SKIP)
-            values_size += batch->items.skips[count].cause_record.size;
+            values_size +=
+                batch->items.skips[count].cause_record.size + batch->items.skips[count].parameters.size;
         else if (batch->kind == ENVELOPE_CLAIM)
-            values_size += batch->items.claims[count].cause_record.size;
+            values_size +=
+                batch->items.claims[count].cause_record.size + batch->items.claims[count].parameters.size;
         if (count && (values_size > LIMIT_VALUES_SIZE_MAX || is_for_other_reader(runs, batch, count)))
             return count;
         if (strcmp(job, last) == 0)
@@ -328,6 +332,7 @@ void ledger_flush(struct runs *runs)
     uint64_t ticket = 0;
     merge_claims(runs, writer);
     move_causes_to_claims(runs, writer);
+    run_parameters_attach(runs->sources, writer);
     write_decisions(runs, writer, &ticket);
     write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, writer->cursors, writer->cursor_count),
               &ticket);

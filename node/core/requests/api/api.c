@@ -4,6 +4,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/lost_requests.h"
@@ -120,6 +121,8 @@ static void add_summary(struct answer *answer, const struct event_row *row)
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)
 {
     struct answer *answer = answer_find(api->answers, query);
+    if (answer && answer->on_done)
+        run_parameters_keep(api->jobs, row);
     if (answer && answer->lists_disk && row->kind == EVENT_ROW_LIST) {
         api_counts_listed(api, answer, row->is.list);
         return;

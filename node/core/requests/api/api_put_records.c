@@ -430,10 +430,13 @@ void api_webhook(struct api *api, const struct webhook_report *report)
     struct delivery_submission submission = {
         .data = buffer_view(&report->data), .on_done = on_delivery, .context = api, .tag = report->client};
     struct job *job = jobs_find(api->jobs, report->job);
-    const enum webhook_outcome outcome = api->self->storage == EVENT_STORAGE_FULL ? WEBHOOK_DISK_FULL
-                                         : refuse_event(api)
-                                             ? WEBHOOK_UNAVAILABLE
-                                             : webhooks_admit(sources, report, &submission.event);
+    CLEANUP(buffer_deinit) struct buffer parameters = {0};
+    enum webhook_outcome outcome = api->self->storage == EVENT_STORAGE_FULL ? WEBHOOK_DISK_FULL
+                                   : refuse_event(api)                      ? WEBHOOK_UNAVAILABLE
+                                                       : webhooks_admit(sources, report, &submission.event);
+    if (outcome == WEBHOOK_ACCEPTED)
+        outcome = webhooks_sign_parameters(sources, report, &parameters);
+    submission.event.parameters = buffer_view(&parameters);
     if (outcome == WEBHOOK_DUPLICATE) // the earlier event may not be on disk yet
         reply_when_stored(api, report->client, &(struct ingest_result){.ticket = api->self->outbox.ticket},
                           CONTROL_PUT_KNOWN, false);

@@ -275,6 +275,7 @@ static struct control_run describe_due(const struct api *api, const struct histo
         .order_ms = due->order_ms,
         .schedule_version = due->key.schedule_version,
         .has_due_time = due->key.due_ms != 0,
+        .has_parameters = due->root.parameters != 0,
         .root_request = due->key.due_ms && placement_find_request(api->jobs, &due->key) ? due->key.cause
                                                                                         : due->root.request,
         .is_task = due->is_task,

@@ -114,7 +114,8 @@ static void write_tally(struct ingest *ingest, const struct inquiry *inquiry, co
 static void write_summary(struct ingest *ingest, const struct inquiry *inquiry,
                           const struct history_item *run)
 {
-    struct ledger_result summary = {.attempt = 1, .is_summary = true};
+    struct ledger_result summary = {
+        .root.parameters = run->root.parameters, .attempt = 1, .is_summary = true};
     if (!inquiry->subject.due_ms)
         summary.root = ledger_root_of(&run->root, run->key.due_ms);
     summary.root.round = ((const struct summaries_item *)inquiry->detail)->round;

@@ -1,0 +1,67 @@
+// retry_parameters.c - gives a retry the values of the chain that it continues.
+#include "node/cli/commands/jobs/retry.h"
+
+#include "node/cli/client/result_fields.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/commands/jobs/chain_values.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "proto/record/parameters.h"
+
+#include <stdio.h>
+
+// Checks the set's signer as a runner would, and asks if that key has lost its rights since.
+static int pass_set(struct repeat *repeat, const struct parameter_set *set, struct bytes text)
+{
+    struct session *session = &repeat->session;
+    const struct authority_log *log = &session->trust.log;
+    const struct node_id *signer = &set->envelope.signer;
+    const struct public_key *key = authority_log_find_key(log, signer);
+    if (!key)
+        RETURN_IF_ERROR(nodes_load(session));
+    const struct directory_node *node = key ? NULL : directory_find(&session->directory, signer);
+    struct record_id id;
+    if (node && !node->is_worker)
+        key = &node->key;
+    if (!key || envelope_verify(&set->envelope, &log->fleet, key, &id))
+        return print_failure(
+            "the parameters of that run of %s cannot be verified; use `katydid run %s --param`", repeat->job,
+            repeat->job);
+    const struct permission_request request =
+        permission_for_run_request(set->namespace_name, "", set->stamp, set->authority_number);
+    struct gate_origin origin;
+    if (node)
+        origin = (struct gate_origin){.author = node->name,
+                                      .id = id,
+                                      .is_denied = node->is_revoked || nodes_is_outdated(session, node)};
+    else
+        origin = gate_origin_of(&session->trust, signer, &id,
+                                permission_check_at(log, signer, &request, clock_wall_ms()));
+    const struct run_request *old = &repeat->old; // see pass_overrides()
+    origin.is_outdated =
+        old->stamp && set->overridden.size &&
+        old->stamp < seen_get(session->trust.seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
+    // No runner would take these any more, and the agent has chosen them.
+    origin.is_unproven =
+        set->overridden.size && clock_wall_ms() > stamp_wall_ms(set->stamp) + PARAMETERS_OVERRIDE_MS;
+    snprintf(origin.subject, sizeof origin.subject, "the parameter set of a run of %s", repeat->job);
+    return gate_pass(session->signer.line, &origin, text);
+}
+
+int retry_parameters_copy(struct repeat *repeat)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    struct parameter_set set;
+    if (!repeat->run->has_parameters)
+        return COMMAND_DONE;
+    if (reason_code(repeat->run->reason) == REASON_PARAMETERS_DIFFER)
+        return print_failure("%s: %s", repeat->job, reason_text(REASON_CONST(PARAMETERS_DIFFER)).text);
+    if (!result_fetch_parameters(&repeat->session.client, repeat->run, &repeat->arena, &set))
+        return print_failure("the parameters of that run of %s are not stored on any reachable node; use "
+                             "`katydid run %s --param`",
+                             repeat->job, repeat->job);
+    for (size_t i = 0; i < set.count; i++)
+        buffer_add_format(&text, "  parameter %s\n", set.values[i]);
+    RETURN_IF_ERROR(pass_set(repeat, &set, buffer_view(&text)));
+    return chain_values_for_retry(&repeat->session, &set, &repeat->arena, &repeat->request);
+}

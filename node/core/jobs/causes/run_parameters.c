@@ -1,0 +1,108 @@
+#include "node/core/jobs/causes/run_parameters.h"
+
+#include "crdt/event_set.h"
+#include "crdt/job_table.h"
+#include "crdt/table_record.h"
+#include "node/core/event.h"
+#include "node/core/fleet/state/runner_feed.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/replication/ledger_writer.h"
+#include "node/ledger/kept_sets.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/record/parameters.h"
+
+// No key may begin a chain with a set that it has copied from another.
+static struct bytes if_signed_by(struct bytes set, struct node_id signer)
+{
+    struct envelope envelope;
+    return !envelope_parse(set, &envelope) && node_id_equal(&envelope.signer, &signer) ? set
+                                                                                       : (struct bytes){0};
+}
+
+static struct bytes find_in_cause(const struct trigger_sources *sources, const struct hash *cause,
+                                  struct arena *arena)
+{
+    const struct event_set_item *item = event_set_find(&sources->self->events, cause);
+    struct envelope envelope;
+    struct event_record event;
+    if (item && !envelope_parse(event_set_envelope(item), &envelope) &&
+        !event_record_decode(envelope.body, arena, &event))
+        return if_signed_by(event.parameters, item->signer);
+    const struct table_run_request *row = jobs_find_request(sources->jobs, cause);
+    return row ? if_signed_by(row->body.parameters, table_record_signer(row->record)) : (struct bytes){0};
+}
+
+static struct bytes find_in_completion(const struct completions_item *item, struct arena *arena)
+{
+    struct event_row row = {.envelope = buffer_view(&item->envelope), .index = item->index};
+    return item->result.root.parameters && row_decode(arena, &row) ? row_parameters(&row) : (struct bytes){0};
+}
+
+uint64_t run_parameters_of_cause(const struct trigger_sources *sources, const struct attempts_key *key)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    return parameters_tag(find_in_cause(sources, &key->cause, &arena));
+}
+
+void run_parameters_note_part(struct join_key *key, struct bytes proof)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct reader reader = reader_of(proof);
+    struct event_row row = {0};
+    (void)completions_read_proof(&reader, &row);
+    if (key->parameters.size || !row_decode(&arena, &row) || !row_status(&row) || !row_root(&row).parameters)
+        return;
+    key->key.root.parameters = row_root(&row).parameters;
+    buffer_add(&key->parameters, row_parameters(&row).data, row_parameters(&row).size);
+}
+
+void run_parameters_keep(const struct jobs *jobs, const struct event_row *row)
+{
+    struct job *job = row_occurrence(row) && row_parameters(row).size ? jobs_find(jobs, row_job(row)) : NULL;
+    if (job)
+        attempts_keep_set(&job->attempts, row_parameters(row));
+}
+
+// Returns a copy in `copies` of the set with this tag, or nothing.
+static struct bytes copy_set(const struct trigger_sources *sources, const struct ledger_occurrence *run,
+                             uint64_t tag, struct arena *copies)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct job *job = tag ? jobs_find(sources->jobs, run->job) : NULL;
+    if (!job || jobs_is_task(job, &run->target))
+        return (struct bytes){0};
+    struct bytes set = kept_sets_find(job->attempts.sets, tag);
+    if (!set.size)
+        set = find_in_cause(sources, &run->cause, &arena);
+    for (size_t i = sources->completions.count; !set.size && i-- > 0;)
+        if (sources->completions.items[i]->result.root.parameters == tag)
+            set = find_in_completion(sources->completions.items[i], &arena);
+    attempts_keep_set(&job->attempts, set);
+    return bytes_of(arena_keep(copies, set.data, set.size), set.size);
+}
+
+void run_parameters_attach(const struct trigger_sources *sources, struct ledger_writer *writer)
+{
+    for (size_t i = 0; i < writer->claim_count; i++) {
+        struct ledger_claim *item = &writer->claims[i];
+        item->parameters = copy_set(sources, &item->occurrence, item->root.parameters, &writer->copies);
+    }
+    for (size_t i = 0; i < writer->result_count; i++) {
+        struct ledger_result *item = &writer->results[i];
+        item->parameters = copy_set(sources, &item->occurrence, item->root.parameters, &writer->copies);
+    }
+    for (size_t i = 0; i < writer->skip_count; i++) {
+        struct ledger_skip *item = &writer->skips[i];
+        item->parameters = copy_set(sources, &item->occurrence, item->root.parameters, &writer->copies);
+    }
+}
+
+void run_parameters_prove(struct trigger_sources *sources, const struct completions_item *item)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope set;
+    if (!envelope_parse(find_in_completion(item, &arena), &set))
+        runner_feed_node(sources->self, &set.signer);
+}

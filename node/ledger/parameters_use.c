@@ -1,0 +1,32 @@
+#include "node/ledger/parameters_use.h"
+
+#include <string.h>
+
+#include "proto/record/definition.h"
+#include "proto/record/parameters.h"
+
+static enum parameters_use refuse(enum reason_code code, const char *name, struct reason *ret_reason)
+{
+    *ret_reason = reason_make(code, name);
+    return PARAMETERS_REFUSED;
+}
+
+enum parameters_use parameters_judge(const struct definition *step, const char *entry, bool is_overridden,
+                                     struct reason *ret_reason)
+{
+    const struct parameter *parameter = parameters_find(step, entry);
+    if (parameter && parameters_allow(parameter, entry + strlen(parameter->name) + 1))
+        return PARAMETERS_TAKEN;
+    if (parameter)
+        return refuse(parameter->choice_count ? REASON_PARAMETER_NOT_ALLOWED : REASON_PARAMETER_NOT_PLAIN,
+                      parameter->name, ret_reason);
+    for (size_t i = 0; i < step->secret_count; i++)
+        if (parameters_has_name(entry, step->secrets[i].variable))
+            return refuse(REASON_SECRET_OVERRIDDEN, step->secrets[i].variable, ret_reason);
+    if (is_overridden)
+        return PARAMETERS_TAKEN;
+    for (size_t i = 0; i < step->environment_count; i++)
+        if (parameters_has_name(entry, step->environment[i].key))
+            return refuse(REASON_PARAMETER_UNDECLARED, step->environment[i].key, ret_reason);
+    return PARAMETERS_UNUSED;
+}

@@ -1,0 +1,19 @@
+// parameters_use.h - decides what a step does with one value of its chain, for the runner and for commands
+// alike.
+#ifndef NODE_LEDGER_PARAMETERS_USE_H
+#define NODE_LEDGER_PARAMETERS_USE_H
+
+#include "proto/reason/reason.h"
+
+struct definition;
+
+enum parameters_use {
+    PARAMETERS_TAKEN,
+    PARAMETERS_UNUSED,  // the job has no such variable
+    PARAMETERS_REFUSED, // the step must not start
+};
+// Decides on the entry "NAME=VALUE". Writes the reason only for a refusal.
+enum parameters_use parameters_judge(const struct definition *step, const char *entry, bool is_overridden,
+                                     struct reason *ret_reason);
+
+#endif

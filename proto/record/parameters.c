@@ -1,0 +1,110 @@
+#include "proto/record/parameters.h"
+
+#include <string.h>
+
+#include "proto/codec/protobuf_codec.h"
+#include "proto/record/change_records.h"
+#include "proto/record/definition.h"
+#include "proto/record/parameters.pb-c.h"
+#include "proto/record/step_values.h"
+
+enum { STEP_SIZE = 8 };
+
+static const struct codec_field DECLARATION_FIELDS[] = {
+    CODEC_TEXT(1, struct parameter, name, LIMIT_NAME_SIZE_MAX),
+    CODEC_TEXT(2, struct parameter, default_value, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT_OR_NULL(3, struct parameter, description, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXTS(4, struct parameter, choices, choice_count, PARAMETERS_CHOICE_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(5, struct parameter, is_raw),
+};
+const struct codec_record parameters_declaration_record = {CODEC_ROWS(DECLARATION_FIELDS, struct parameter)};
+
+static void check_set(struct codec *codec, void *out)
+{
+    const struct parameter_set *set = out;
+    const struct run_request request = {.variables = set->values, .variable_count = set->count};
+    codec_check(codec, run_request_override_size(&request) <= PARAMETERS_SIZE_MAX);
+    for (size_t i = 0; i < set->count; i++)
+        codec_check(codec, !run_request_variable_problem(&request, i));
+}
+
+static const struct codec_field SET_FIELDS[] = {
+    CODEC_NAME(1, struct parameter_set, namespace_name),
+    CODEC_STAMP(2, struct parameter_set, stamp),
+    CODEC_COUNTER(3, struct parameter_set, authority_number),
+    CODEC_TEXTS(4, struct parameter_set, values, count, LIMIT_PARAMETER_COUNT_MAX, PARAMETERS_SIZE_MAX),
+    CODEC_BYTES(5, struct parameter_set, overridden, (PARAMETERS_STEP_COUNT_MAX * STEP_SIZE)),
+};
+static const struct codec_record SET = {CODEC_ROWS(SET_FIELDS, struct parameter_set),
+                                        .descriptor = &katydid__parameters__parameter_set__descriptor,
+                                        .read = check_set};
+
+void parameters_sign(const struct parameter_set *set, const struct envelope_signer *signer,
+                     struct buffer *out)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    codec_encode(&SET, set, &body);
+    envelope_sign(signer, PARAMETERS_ENVELOPE, buffer_view(&body), out);
+}
+
+bool parameters_open(struct bytes record, struct arena *arena, struct parameter_set *ret_set)
+{
+    struct envelope envelope;
+    if (envelope_parse(record, &envelope) || envelope.kind != PARAMETERS_ENVELOPE ||
+        codec_decode(&SET, envelope.body, arena, ret_set))
+        return false;
+    ret_set->envelope = envelope;
+    return true;
+}
+
+uint64_t parameters_tag(struct bytes record)
+{
+    if (!record.size)
+        return 0;
+    const struct hash hash = hash_tagged("katydid-parameters-1", record);
+    return bytes_load(hash.b, sizeof(uint64_t)) | 1;
+}
+
+static struct hash hash_step(const struct definition *step)
+{
+    char job[NAME_JOB_SIZE];
+    name_join_job(step->namespace_name, step->name, job);
+    return hash_tagged("katydid-step-1", bytes_of_text(job));
+}
+
+void parameters_add_step(const struct definition *step, struct buffer *overridden)
+{
+    const struct hash hash = hash_step(step);
+    buffer_add(overridden, hash.b, STEP_SIZE);
+}
+
+bool parameters_override(const struct parameter_set *set, const struct definition *step)
+{
+    const struct hash hash = hash_step(step);
+    for (size_t at = 0; at + STEP_SIZE <= set->overridden.size; at += STEP_SIZE)
+        if (memcmp(set->overridden.data + at, hash.b, STEP_SIZE) == 0)
+            return true;
+    return false;
+}
+
+bool parameters_has_name(const char *entry, const char *name)
+{
+    return bytes_equal(bytes_of(entry, strcspn(entry, "=")), bytes_of_text(name));
+}
+
+const struct parameter *parameters_find(const struct definition *definition, const char *entry)
+{
+    for (size_t i = 0; i < definition->parameter_count; i++)
+        if (parameters_has_name(entry, definition->parameters[i].name))
+            return &definition->parameters[i];
+    return NULL;
+}
+
+bool parameters_allow(const struct parameter *parameter, const char *value)
+{
+    for (size_t i = 0; i < parameter->choice_count; i++)
+        if (strcmp(parameter->choices[i], value) == 0)
+            return true;
+    return !parameter->choice_count && (parameter->is_raw || values_is_plain(bytes_of_text(value)) ||
+                                        strcmp(parameter->default_value, value) == 0);
+}
