@@ -4,12 +4,13 @@ import { itemsOf } from "./api.js";
 import { kinds, useQuery } from "./live.js";
 import { LoadState } from "./components.jsx";
 import { byName } from "./node_health.js";
+import { ParamFields, paramLines } from "./param_fields.jsx";
 import { count, number } from "./format.js";
 
-export const RUN_FORM_FIELDS = "triggers,where,node,not_node,workers";
+export const RUN_FORM_FIELDS = "triggers,where,node,not_node,workers,params";
 
 const takesData = (job) => job.triggers.some((trigger) => trigger.event || trigger.stream);
-export const needsRunForm = (job) => takesData(job) || job.spread !== "one";
+export const needsRunForm = (job) => takesData(job) || job.spread !== "one" || job.params?.length > 0;
 
 // Mirrors definition_selects(). The signer's scope or a resource demand may rule out further nodes.
 const selects = (job, { name, role, state, labels }) => state !== "left" && (job.workers || role !== "worker") &&
@@ -24,9 +25,10 @@ function reachOf({ spread }, nodes) {
     return `${shards ? `up to ${Math.min(shards, nodes.length)}` : word} of ${count(nodes.length, "node")}`;
 }
 
-// Calls onRun({ data, on }). The form stays until its parent removes it, so a refused run keeps what was typed.
+// Calls onRun({ data, on, params }). The form stays until its parent removes it, so a refused run keeps what was typed.
 export function RunForm({ job, isBusy, onRun, onClose }) {
-    const [data, setData] = useState(""), [on, setOn] = useState("");
+    const [data, setData] = useState(""), [on, setOn] = useState(""), [typed, setTyped] = useState(new Map());
+    const { params = [] } = job;
     const asked = useQuery("/v1/members", { fields: "name,role,state,labels" }, { on: kinds("member") });
     const nodes = itemsOf(asked.answer, "member").filter((member) => selects(job, member)).sort(byName);
     const offlineCount = nodes.filter(({ state }) => state !== "alive").length;
@@ -34,6 +36,7 @@ export function RunForm({ job, isBusy, onRun, onClose }) {
     if (!asked.answer) return <LoadState of={asked} />;
     return (
         <div class="note warn form run-form" role="group" aria-label="Manual run">
+            <ParamFields params={params} typed={typed} onChange={setTyped} />
             {takesData(job) && (
                 <label>
                     <span>Data, which the job gets as if from its {job.triggers.some(({ event }) => event) ? "event" : "stream"}</span>
@@ -51,7 +54,7 @@ export function RunForm({ job, isBusy, onRun, onClose }) {
             )}
             {!on && offlineCount > 0 && <p>{number(offlineCount)} of {count(nodes.length, "node")} {offlineCount === 1 ? "is" : "are"} offline.</p>}
             <div class="tools">
-                <button class={takesData(job) && !data ? "danger" : "primary"} disabled={isBusy} onClick={() => onRun({ data: data || undefined, on: on || undefined })}>
+                <button class={takesData(job) && !data ? "danger" : "primary"} disabled={isBusy} onClick={() => onRun({ data: data || undefined, on: on || undefined, params: paramLines(params, typed) })}>
                     Run {takesData(job) && !data && "without data "}on {on || reachOf(job, nodes)}
                 </button>
                 <button onClick={onClose}>Close</button>

@@ -313,6 +313,17 @@ class Work(fleet_case.FleetCase):
         self.click("Run on 2 nodes")
         tab.wait("[aria-label=Runs] tr", "ok .*2 tasks")
         self.assertCountEqual(witness.read_text().splitlines(), ["shed --help $(id)", "pi v2", "shed v2"])
+        self.nas.add("load", "--param", "TO=prod", "--param-values", "TO=prod,test", "--param-description", "TO=the database",
+                     "--param", "TAG=", "--node", "nas", "--shell", f"echo $TO $TAG >{witness}")
+        tab.go("#/jobs/load")
+        tab.wait("main", "No runs yet")
+        self.click("Run now…")
+        tab.wait(".run-form", "TO: the database")
+        self.assertTrue(tab.fits_a_phone())
+        tab.page("selectOption", "[name=param-TO]", "test")
+        self.fill(**{"param-TAG": "v3"})
+        self.click("Run on nas")
+        fleet.wait_until(lambda: witness.read_text() == "test v3\n", 30, "load has got the form's values")
 
     def check_failing_node(self):
         tab = self.tab

@@ -9,7 +9,11 @@
 #include "node/io/http/route_table.h"
 #include "proto/base/text.h"
 
-enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 2048 };
+enum {
+    CALL_COUNT_MAX = 8,
+    ARGUMENT_COUNT_MAX = 16 + 2 * (LIMIT_PARAMETER_COUNT_MAX + 1),
+    WORD_SIZE_MAX = 2048
+};
 
 #define FILE_HEAD "katydid: 1\njobs:"
 
@@ -291,6 +295,14 @@ static void start_command(struct web_signing_call *call, const char *format_opti
         if (value)
             print_notice("  %s %s", OPTIONS[i], value);
     }
+    // One NAME=VALUE on each line. The command refuses one more than the limit.
+    AUTO_FREE char *lines = field(call, "params") ? base_copy_text(field(call, "params")) : NULL;
+    char *rest = lines;
+    for (size_t i = 0; rest && i <= LIMIT_PARAMETER_COUNT_MAX; i++) {
+        const char *entry = strsep(&rest, "\n");
+        add_option(&words, "--param", entry);
+        print_notice("  --param %s", entry);
+    }
     start(call, &words, NULL, reply_done);
 }
 
@@ -316,7 +328,7 @@ static const struct action ACTIONS[] = {
     {"/person/earlier", "POST", false, begin_earlier, NULL, "job", "job,which", NULL},
     {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job", NULL},
     {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job", NULL},
-    {"/person/run", "POST", true, begin_command, "run", "job", "job,data,on", NULL},
+    {"/person/run", "POST", true, begin_command, "run", "job", "job,data,on,params", NULL},
     {"/person/pause", "POST", true, begin_command, "pause", "job", "job,for,note", NULL},
     {"/person/resume", "POST", true, begin_command, "resume", "job", "job", NULL},
     {"/person/cancel", "POST", true, begin_command, "cancel", "job,run,batch", "job,run,batch", "--batch"},
@@ -333,7 +345,7 @@ static bool is_valid_field(const char *name, const char *value)
         return name_split_job(value, namespace_name, job);
     if (strcmp(name, "which") == 0) // positional too
         return value[strspn(value, "0123456789abcdef")] == 0;
-    return name_is_listed(name, "text,data") || strlen(value) <= WORD_SIZE_MAX;
+    return name_is_listed(name, "text,data,params") || strlen(value) <= WORD_SIZE_MAX;
 }
 
 // Validates the request's fields. Returns false after sending an error response.
