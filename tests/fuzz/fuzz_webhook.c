@@ -12,6 +12,7 @@
 static const struct webhook_endpoint ENDPOINTS[] = {
     {.fields = "ref,commits.0.id,commits,*.*.id,header:svix-id", .id = "ref,*", .filters = "*.*!=a*b|?"},
     {.drops_body = true},
+    {.drops_body = true, .parameters = "ref,id,"},
     {.needs_signature = true, .secret = {16, "\n=\nwhsec_a2V5cw\n"}},
 };
 
@@ -44,14 +45,16 @@ static void read_request(struct bytes body, const char *type, const char *text, 
     for (size_t i = 0; i < COUNT_OF(ENDPOINTS); i++) {
         struct webhook_report report = {0};
         struct work_budget budget = {.step_count = step_count};
-        if (webhook_read(&ENDPOINTS[i],
-                         &(struct webhook_request){.client = &client, .body = body, .budget = &budget},
-                         &report) == WEBHOOK_ACCEPTED) {
+        if (webhook_read(
+                &ENDPOINTS[i],
+                &(struct webhook_request){
+                    .client = &client, .body = body, .query = bytes_of_text(text), .budget = &budget},
+                &report) == WEBHOOK_ACCEPTED) {
             assert(!ENDPOINTS[i].needs_signature &&
                    name_is_text(buffer_view(&report.data), LIMIT_PAYLOAD_SIZE_MAX));
             assert(!report.data.size || body.size > 1000 || slice_parse(buffer_view(&report.data)).size);
         }
-        buffer_deinit(&report.data);
+        webhook_report_deinit(&report);
     }
     buffer_deinit(&client.head);
 }

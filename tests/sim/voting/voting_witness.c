@@ -212,6 +212,6 @@ static void on_start(struct sim_witness *witness, const struct sim_node *node, s
 
 void voting_witness_init(struct voting_world *world)
 {
-    world->witness = (struct sim_witness){on_frame, on_start, on_ballot, on_write};
+    world->witness = (struct sim_witness){on_frame, on_start, on_ballot, .on_write = on_write};
     world->sim->witness = &world->witness;
 }

@@ -224,6 +224,8 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
         .jitter_ms = job->jitter_ms,
         .blackouts = &shape->blackout,
         .webhook = job->webhook,
+        .parameters = job->parameter,
+        .parameter_count = job->parameter != NULL,
         .files = job->files,
         .blackout_count = job->blackout_ms ? 1 : 0,
         .not_before_ms = job->not_before_ms,
@@ -430,6 +432,7 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
 // Completes and signs a run request. The caller sets its action and targets.
 static struct sim_record sign_request(struct sim *sim, const char *job, struct run_request request)
 {
+    request.parameters = sim->jobs->parameters;
     struct sim_record record = {0};
     request.incarnation = find_or_add(sim, job)->incarnation;
     request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
@@ -524,6 +527,7 @@ struct sim_record sim_job_emit_as(struct sim *sim, const struct sim_node *node, 
     struct sim_record record = {0};
     struct buffer body = {0};
     struct event_record made = {.namespace_name = "main",
+                                .parameters = sim->jobs->parameters,
                                 .expires_ms = sim_wall_ms(sim) + (int64_t)expires_ms,
                                 .stamp = next_stamp(sim),
                                 .authority_number = node ? 0 : 1};

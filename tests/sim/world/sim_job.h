@@ -46,6 +46,7 @@ struct sim_job {
     struct conditions when;
     struct definition_webhook webhook;
     struct definition_files files;
+    const struct parameter *parameter; // or NULL
     enum definition_spread spread;
     struct task_list batch;
     struct spread parts;
@@ -123,8 +124,9 @@ struct sim_jobs {
     size_t name_count, name_capacity;
     size_t version_count, version_capacity;
     size_t signed_count, signed_capacity;
-    uint64_t stamp;   // the last stamp issued
-    int64_t ahead_ms; // offset of the operator's clock from true time
+    struct bytes parameters; // borrowed; the signed set that new run requests and events get
+    uint64_t stamp;          // the last stamp issued
+    int64_t ahead_ms;        // offset of the operator's clock from true time
 };
 
 void sim_jobs_deinit(struct sim_jobs *jobs);

@@ -442,6 +442,8 @@ void sim_processes_spawn(struct sim_runner *runner, const struct check *check)
     sim_check_started(sim, runner->node, run, occurrence);
     if (sim->witness)
         sim->witness->on_start(sim->witness, runner->node, run, occurrence);
+    if (sim->witness && sim->witness->on_environment)
+        sim->witness->on_environment(sim->witness, definition);
     sim_after(sim, REPORT_MS, report_started, run,
               (uint64_t)runner->node->index << 32 | (uint32_t)runner->forks);
     uint64_t for_ms = run->work.for_ms + sim_random(sim, run->work.spread_ms + 1);

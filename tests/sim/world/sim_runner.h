@@ -71,6 +71,8 @@ struct sim_run { // a job's process
     struct frame ended;
 };
 
+struct definition;
+
 struct sim_witness { // observes the runners of all nodes
     // A frame from the network process arrives.
     void (*on_frame)(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame);
@@ -83,6 +85,8 @@ struct sim_witness { // observes the runners of all nodes
     // Optional: a network process queues a disk write.
     void (*on_write)(struct sim_witness *witness, const struct sim_node *node,
                      const struct effect_write *write);
+    // Optional: a command starts with the environment in this definition.
+    void (*on_environment)(struct sim_witness *witness, const struct definition *definition);
 };
 
 struct sim_transit; // a frame in transit from the network process

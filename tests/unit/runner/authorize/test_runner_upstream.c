@@ -17,6 +17,7 @@
 #include "proto/record/authority_records.h"
 #include "proto/record/ballot.h"
 #include "proto/record/job_outline.h"
+#include "proto/record/parameters.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
@@ -245,6 +246,62 @@ static void same_result_starts_the_job_once(void **state)
     result.ended_ms += 1; // a re-signed result is still the same occurrence
     assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
     support_attack_denied(runner, &start, 5, "has already started");
+}
+
+static void chain_values_are_verified(void **state)
+{
+    struct support_runner *runner = *state;
+    enum fault { NONE, LEFT_OUT, ALTERED, OLD };
+    const struct {
+        const struct envelope_signer *signer;
+        const char *value, *overridden;
+        enum fault fault;
+        const char *denial;
+    } cases[] = {
+        {&runner->node, "DECLARED=x", NULL, NONE, NULL},
+        {&runner->alice, "OWN=x", "down", NONE, NULL},
+        {&runner->alice, "DECLARED=x", NULL, LEFT_OUT, "did not reach"},
+        {&runner->alice, "DECLARED=x", NULL, ALTERED, "not signed"},
+        {&runner->alice, "DECLARED=x y", "down", NONE, "special characters"},
+        {&runner->alice, "OWN=x", "other", NONE, "may not replace"},
+        {&runner->alice, "OWN=x", "down", OLD, "30 days"},
+        {&runner->node, "OWN=x", "down", NONE, "not signed"},
+        {&runner->bob, "DECLARED=x", NULL, NONE, "may not do so"},
+    };
+    struct definition down = support_runner_definition(runner, "down", "true");
+    down.triggers = &(struct definition_trigger){.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    down.parameters = &(struct parameter){.name = "DECLARED", .default_value = ""};
+    down.environment = &(struct definition_pair){"OWN", ""};
+    down.parameter_count = down.environment_count = 1;
+    (void)support_attack_define_plain(runner, "up");
+    assert_true(support_attack_entry(runner, support_revoke(SUPPORT_BOB, 1)));
+    struct frame_start start = support_attack_define(runner, &down);
+    start.due_ms = 0;
+    start.cause = FRAME_UPSTREAM;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        CLEANUP(buffer_deinit) struct buffer steps = {0}, record = {0};
+        if (cases[i].overridden) {
+            const struct definition step = support_runner_definition(runner, cases[i].overridden, "true");
+            parameters_add_step(&step, &steps);
+        }
+        const struct parameter_set set = {"main",
+                                          cases[i].fault == OLD ? 1 : support_attack_stamp(),
+                                          down.authority_number,
+                                          &cases[i].value,
+                                          1,
+                                          .overridden = buffer_view(&steps)};
+        parameters_sign(&set, cases[i].signer, &record);
+        record.data[record.size - 1] ^= cases[i].fault == ALTERED;
+        struct ledger_result result = result_of("main/up", support_runner_due() + (int64_t)i, LEDGER_OK);
+        result.root.parameters = parameters_tag(buffer_view(&record));
+        result.parameters = cases[i].fault == LEFT_OUT ? (struct bytes){0} : buffer_view(&record);
+        start.cause_record = occurrence_of(&result);
+        assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+        if (cases[i].denial)
+            support_attack_denied(runner, &start, 7, cases[i].denial);
+        else
+            support_attack_started(runner, &start);
+    }
 }
 
 // Signs version `version` of the job `up`, which selects the node `node` since `since_ms`.
@@ -502,6 +559,7 @@ int main(int argc, char **argv)
         TEST(task_of_one_node_starts_no_single_job),
         TEST(each_run_of_a_range_proves_one_start),
         TEST(surplus_result_does_not_reach_the_command),
+        TEST(chain_values_are_verified),
         TEST(same_result_starts_the_job_once),
         TEST(result_of_a_node_that_may_not_run_the_job_is_denied),
         TEST(former_label_gives_no_say_on_a_later_job),

@@ -1,0 +1,120 @@
+# test_parameters.py - declaring parameters, and their values from `run`, `emit`, webhooks and `retry`.
+import json
+import pathlib
+
+import fleet
+import fleet_case
+import released
+import suite
+from webhook import post
+
+DECLARED = ("--param", "TARGET=prod", "--param-values", "TARGET=prod,staging", "--param", "TAG=")
+
+
+class Parameters(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.witness, self.broken = (pathlib.Path(self.fleet.path(name)) for name in ("witness", "broken"))
+        self.witness.touch()
+
+    def step(self, name, *options):
+        self.node.add(name, *options, "--shell", f"test ! -e {self.broken}.{name} && echo {name} $TARGET $TAG >> {self.witness}")
+
+    def expect(self, *lines):
+        fleet.wait_until(lambda: len(self.witness.read_text().splitlines()) >= len(lines), 30, f"{lines} have run")
+        self.assertCountEqual(self.witness.read_text().splitlines(), lines)
+        self.witness.write_text("")
+
+    def ended(self, job, outcome):
+        return fleet.wait_until(lambda: self.node.ended(job, outcome), 30, f"{job} is {outcome}")[0]
+
+    def test_declaration(self):
+        self.step("a", *DECLARED, "--param-description", "TARGET=where: to", "--param-values", "TAG=any")
+        self.node.run("set", "a", "--param", "TARGET=staging")
+        self.assertNotRegex(self.node.run("apply", "-", stdin=self.node.run("export").stdout).stdout, "(?m)^changed")
+        self.assertCountEqual(self.node.ask("show", "a")["params"], [
+            {"name": "TARGET", "default": "staging", "description": "where: to", "values": ["prod", "staging"], "any_value": False},
+            {"name": "TAG", "default": "", "description": None, "values": [], "any_value": True}])
+        for option in ("--param=TARGET=x", "--env=TAG=x", "--param=A.B=x", "--param-values=NEW=x", "--unset=param-values.TAG"):
+            self.node.run("set", "a", option, status=fleet.USAGE)
+        self.node.run("run", "a", "--param", "TAG=$(x) y")
+        self.expect("a staging $(x) y")
+        self.node.run("set", "a", "--unset", "param.TAG")
+        self.node.run("run", "a", "--param", "TAG=x", status=fleet.USAGE)
+
+    def test_a_key_that_may_only_run_sets_only_parameters(self):
+        self.step("a", "--event", "go", *DECLARED)
+        self.step("b", "--after", "a")
+        self.step("c", "--after", "b", *DECLARED)
+        key = ("--operator", self.node.operator("ci", "--action", "trigger"))
+        for command in (("run", "a"), ("emit", "go")):
+            for value, status in (("OTHER=x", fleet.USAGE), ("TARGET=x", fleet.FAILED), ("TAG=-x", fleet.FAILED)):
+                self.node.run(*key, *command, "--param", value, status=status)
+            self.assertIn("b does not get TARGET", self.node.run(*key, *command, "--param", "TARGET=staging").stderr)
+            self.expect("a staging", "b", "c staging")
+        self.node.run(*key, "run", "a", "--env", "OTHER=x", status=fleet.FAILED)
+        self.node.run("set", "b", "--env", "TARGET=prod")
+        self.node.run(*key, "run", "a", "--param", "TARGET=staging", status=fleet.FAILED)
+        self.node.run("pause", "b")
+        self.node.run("run", "a", "--env", "TARGET=staging")
+        self.ended("b", "skipped")
+        self.node.run("resume", "b")
+        self.node.run(*key, "retry", "b", status=fleet.FAILED)
+        self.node.run("retry", "b", "--chain")
+        self.expect("a staging", "b staging", "c staging")
+        self.assertEqual([item["value"] for item in self.node.ask("why", "c")["params"]], ["staging"])
+
+    def test_retries_of_a_backfill_reach_its_join(self):
+        self.step("a", "--cron", "0 0 1 1 *", "--zone", "UTC", "--spread", "all")
+        self.step("b", "--after", "a", "--shards", "2")
+        self.step("c", "--after", "a", "--after", "b", *DECLARED)
+        for job in "ab":
+            self.broken.with_suffix(f".{job}").touch()
+        self.node.run("run", "a", "--from", "2025-12-30T00:00:00Z", "--until", "2026-01-02T00:00:00Z", "--env", "TAG=old")
+        for job in "ab":
+            self.ended(job, "failed")
+            self.broken.with_suffix(f".{job}").unlink()
+            self.node.run("retry", job)
+        self.expect("a old", "b old", "b old", "c prod old")
+
+    def test_a_join_refuses_different_values(self):
+        for job in "ab":
+            self.step(job, "--cron", "0 0 1 1 *", *DECLARED)
+        self.step("c", "--after", "a", "--after", "b", *DECLARED)
+        for job in "ab":
+            self.node.run("run", job, "--param", f"TAG={job}")
+        self.assertEqual(self.ended("c", "denied")["reason_code"], "parameters_differ")
+        self.node.run("retry", "c", status=fleet.FAILED)
+
+    def test_webhook_values_reach_a_worker(self):
+        self.fleet.join("pi", self.node, "--worker")
+        self.step("a", *DECLARED)
+        self.step("b", "--after", "a", "--node", "pi", *DECLARED)
+        [url] = self.node.run("hook", "add", "a").stdout.split()
+        for query, body in (("?OTHER=x", ""), ("?TARGET=x", ""), ("?TAG=a", "TAG=b"), ("?TAG=a&TARGET=%ff", ""), ("", '{"TAG": "a b"}')):
+            self.assertEqual(post(url + query, body), (400, "bad_parameter"))
+        self.assertEqual(post(url + "?TARGET=staging", json.dumps({"TAG": 7, "other": "x" * 4050}))[0], 202)
+        self.expect("a staging 7", "b staging 7")
+        self.broken.with_suffix(".b").touch()
+        self.assertEqual(post(url, "TAG=form")[0], 202)
+        self.ended("b", "failed")
+        self.broken.with_suffix(".b").unlink()
+        self.node.run("retry", "b")
+        self.expect("a prod form", "b prod form")
+
+    @suite.slow
+    @released.may_join
+    def test_old_nodes_are_named(self):
+        self.fleet.join("elder", self.node, binary=released.binary("1.1.0"))
+        fleet.wait_until(lambda: self.node.status()["members"]["alive"] == 2, 30, "elder is online")
+        self.step("a", *DECLARED)
+        self.step("b", "--after", "a", "--node", "elder")
+        self.assertIn("elder", self.node.run("run", "a", "--env", "TAG=x", status=fleet.FAILED).stderr)
+        [url] = self.node.run("hook", "add", "a").stdout.split()
+        self.assertEqual(post(url, "TAG=x"), (503, "parameters_unsupported"))
+        self.node.run("run", "b", "--env", "TAG=x")
+        self.expect("b x")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
