@@ -338,6 +338,7 @@
     FIELD(1201, U64, schedule_version, NULL) \
     FIELD(1202, BOOL, has_due_time, NULL) \
     FIELD(1203, ID, root_request, NULL, hash) \
+    FIELD(1270, BOOL, has_parameters, NULL) \
     FIELD(1190, TIME, order_ms, NULL) \
     FIELD(1300, BOOL, is_repeat, NULL) /* as in struct ledger_pass */ \
     /* For CONTROL_CHAIN. A clean-up runs also after a failure or a cancellation. */ \

@@ -49,7 +49,10 @@ int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch
 
 struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms)
 {
-    return due_ms ? (struct ledger_root){.time_ms = due_ms, .pass = stored->pass} : *stored;
+    return due_ms ? (struct ledger_root){.time_ms = due_ms,
+                                         .pass = stored->pass,
+                                         .parameters = stored->parameters}
+                  : *stored;
 }
 
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause)
@@ -79,7 +82,7 @@ bool ledger_root_begins_with(const struct ledger_root *root, int64_t due_ms, con
 
 bool ledger_root_is_zero(const struct ledger_root *root)
 {
-    return !root->time_ms && hash_is_zero(&root->cause);
+    return !root->time_ms && !root->parameters && hash_is_zero(&root->cause);
 }
 
 bool ledger_root_is_calendar(const struct ledger_root *root)
@@ -328,6 +331,8 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_ANY(1301, struct ledger_claim, root.pass.is_repeat),
     CODEC_ANY(1302, struct ledger_claim, root.pass.is_partial),
     CODEC_BYTES(1303, struct ledger_claim, steps, 4 * LEDGER_STEP_COUNT_MAX),
+    CODEC_ANY(1270, struct ledger_claim, root.parameters),
+    CODEC_BYTES(1271, struct ledger_claim, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_claim, root.round, &ledger_round_record),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
@@ -430,6 +435,8 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_INSTANT(1300, struct ledger_result, root.pass.at_ms),
     CODEC_ANY(1301, struct ledger_result, root.pass.is_repeat),
     CODEC_ANY(1302, struct ledger_result, root.pass.is_partial),
+    CODEC_ANY(1270, struct ledger_result, root.parameters),
+    CODEC_BYTES(1271, struct ledger_result, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_result, root.round, &ledger_round_record),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
@@ -476,6 +483,8 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_INSTANT(1300, struct ledger_skip, root.pass.at_ms),
     CODEC_ANY(1301, struct ledger_skip, root.pass.is_repeat),
     CODEC_ANY(1302, struct ledger_skip, root.pass.is_partial),
+    CODEC_ANY(1270, struct ledger_skip, root.parameters),
+    CODEC_BYTES(1271, struct ledger_skip, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_skip, root.round, &ledger_round_record),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };

@@ -219,6 +219,11 @@ struct ledger_root completions_derive_root(const struct upstream_trigger *of,
     for (size_t i = 1; !of->window && i < count; i++)
         ledger_pass_merge(&root.pass, view->results[chosen[i]].root.pass);
     root.pass.is_partial &= view->is_per_node;
+    const struct upstream_result *giver = &view->results[chosen[0]];
+    for (size_t i = 1; i < count; i++)
+        if (upstream_has_newer_parameters(&view->results[chosen[i]], giver))
+            giver = &view->results[chosen[i]];
+    root.parameters = giver->root.parameters;
     if (of->trigger->all) // a join has one run per key, whichever results completed it
         root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
     for (size_t i = 0; view->is_per_node && i < count; i++) {

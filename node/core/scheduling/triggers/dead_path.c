@@ -42,7 +42,8 @@ void dead_path_write(struct schedule *schedule, struct job *job, uint16_t trigge
                      const struct upstream_result *input)
 {
     const struct attempts_key key = key_of(schedule, job, trigger, &input->root);
-    struct ledger_root root = {input->root.time_ms, input->root.cause, .pass = input->root.pass};
+    struct ledger_root root = {input->root.time_ms, input->root.cause, .parameters = input->root.parameters,
+                               .pass = input->root.pass};
     root.pass.is_partial = false;
     if (!attempts_is_known(&job->attempts, &key))
         write_skip(schedule, job, &key, input, root);
