@@ -1,6 +1,7 @@
 // history_rounds.c - counts the rounds that `katydid retry` has started for the run that they repeat.
 #include "node/ledger/history_rows.h"
 
+#include "node/ledger/chain_key.h"
 #include "proto/base/base.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
@@ -94,8 +95,42 @@ static void drop_replaced_tasks(struct history_item *run)
     }
 }
 
+static bool is_unreached(const struct history_item *row)
+{
+    return chain_key_is_unreached(&(struct ledger_skip){
+        .occurrence.cause = row->key.cause, .root = row->root, .status = row->skip, .reason = row->reason});
+}
+
+static uint64_t hash_step(const struct history_item *row)
+{
+    return attempts_key_hash(row->job, row->incarnation,
+                             &(struct attempts_key){.due_ms = row->root.time_ms, .cause = row->root.cause});
+}
+
+// Removes the rows of steps that were not reached, and have another row in a later pass of their chain run.
+static void drop_earlier_passes(struct history *history)
+{
+    CLEANUP(hash_index_deinit) struct hash_index latest = {0};
+    struct history_item *rows = history->items;
+    for (size_t i = 0; i < history->count; i++) {
+        const size_t found = rows[i].root.pass.at_ms ? hash_index_get(&latest, hash_step(&rows[i])) : 0;
+        if (rows[i].root.pass.at_ms > (found ? rows[found - 1].root.pass.at_ms : 0))
+            hash_index_put(&latest, hash_step(&rows[i]), i + 1);
+    }
+    if (!latest.count)
+        return;
+    for (size_t i = 0; i < history->count; i++) {
+        const size_t found = is_unreached(&rows[i]) ? hash_index_get(&latest, hash_step(&rows[i])) : 0;
+        if (found && rows[found - 1].root.pass.at_ms > rows[i].root.pass.at_ms)
+            rows[i].count = 0;
+    }
+    history_keep(history, is_kept, &(uint16_t){UINT16_MAX});
+}
+
 void history_merge_rounds(struct history *history, uint16_t last_round)
 {
+    if (last_round == UINT16_MAX)
+        drop_earlier_passes(history);
     bool has_rounds = false;
     for (size_t i = 0; i < history->count; i++) {
         struct history_item *row = &history->items[i];

@@ -151,7 +151,7 @@ enum control_request_kind {
     // which each was stored, as u64, or 0. 1.1.0 sends no LOG.
     CONTROL_AUDIT,
     // Since 1.2. Sends a reply.run for the chain run in which `job` has a run with `root`, and then those of
-    // its steps, each after its inputs. Takes `follow`.
+    // its steps, each after its inputs. Takes `follow`. Without a job, only says whether this agent could.
     CONTROL_CHAIN,
 };
 

@@ -108,6 +108,8 @@
     ROW(STEP_NOT_TAKEN, OTHER, "this branch was not taken") \
     ROW(STEP_WAITS, OTHER, "it waits for {upstream:job}") \
     ROW(STEP_DUE, OTHER, "it is due, but no run was seen|; `katydid why {job:job}` explains") \
+    ROW(STEP_BY_WINDOW, OTHER, \
+        "it joins by window, and so begins a chain run of its own|; see `katydid why {job:job}`") \
     ROW(STEP_REMOVED, OTHER, "it was removed from the chain") \
     ROW(STEP_UNKNOWN, OTHER, "its outcome is unknown: no reachable node has it in its history") \
     ROW(STEP_RUNS_ONCE, OTHER, \

@@ -27,7 +27,12 @@ class Waiting(fleet_case.FleetCase):
                 early = process.stdout.readline()
                 gate.touch()
                 self.assertEqual((early, process.stdout.read(), process.wait()), (b"early\n", b"late\n", 0))
-            self.assertIn("second: ok", node.run("run", "first", "--wait", "--chain").stdout)
+            if node is new:
+                self.assertIn("second: ok", node.run("run", "first", "--wait", "--chain").stdout)
+            else:  # the agent tallies a chain run, so an old one is refused before anything is requested
+                refused = node.run("run", "first", "--wait", "--chain", status=fleet.FAILED)
+                self.assertEqual(refused.stdout, "")
+                self.assertIn("upgrade it", refused.stderr)
             self.assertIn("first: ok", node.run("emit", "go", "--wait").stdout)
             node.run("submit", *fleet.USER, "--wait", "--shell", "sleep 0.1; false", status=1)
 

@@ -102,8 +102,9 @@ class OneNode(fleet_case.FleetCase):
         self.node.add("join", "--after", "a", "--after", "b", "--", "true")
         self.assertEqual(outcomes(self.node.ask("run", "a", "--chain")), {"join": None})
         self.assertEqual(self.node.ask("why", "join")["waiting_for"], ["b"])
-        self.assertEqual(outcomes(self.node.ask("run", "b", "--chain")), {"join": "ok"})
-        self.assertIn("already run", self.node.run("run", "b", "--chain").stdout)
+        self.assertIn("chain run of its own", self.node.run("run", "b", "--chain").stdout)
+        fleet.wait_until(lambda: self.node.ended("join", "ok"), 20, "the join has run")
+        self.node.run("run", "b", "--chain")
         self.assertIn("already run", self.node.run("why", "join").stdout)
         self.assertIn("join depends on b", self.node.run("rm", "b").stderr)
         self.assertEqual([job["name"] for job in self.node.ask("graph", "a")["items"] if job["missing"]], ["b"])
@@ -246,7 +247,7 @@ class OneNode(fleet_case.FleetCase):
         self.mend()
         a, b = (min(self.node.ended(job), key=lambda row: row["started"])["run"] for job in "ab")
         b = self.node.ask("retry", b, "--wait")["run"]
-        again = self.node.ask("retry", "join", "--wait")["run"]
+        again = fleet.wait_until(lambda: self.node.ended("join", "ok"), 20, "the retry has continued the chain")[0]["run"]
         self.assertEqual(self.node.run("logs", again).stdout.split(), [a, b])
 
     def test_retry_has_the_old_files_and_continues_their_chain(self):
@@ -301,8 +302,8 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         node.run("run", "part", "--wait", status=fleet.FAILED)
         run = node.ask("runs", "part")["items"][0]["tasks"][0]["run"]
         runs = lambda job: [run["outcome"] for run in node.ask("runs", job)["items"]]
-        self.assertIn("not followed", node.run("retry", run, "--on", first, "--chain", status=fleet.FAILED).stderr)
-        self.assertEqual((runs("part"), runs("whole")), (["failed"], []))
+        self.assertEqual(node.ask("retry", run, "--on", first, "--chain", status=fleet.FAILED)["chain_outcome"], "failed")
+        self.assertEqual((runs("part"), runs("whole")), (["failed"], ["skipped"]))
         self.assertNotIn("left out", node.run("retry", run, "--wait").stderr)
         fleet.wait_until(lambda: (runs("whole"), runs("own")) == (["ok"], ["ok"]), 20, "each job has run once")
         self.assertCountEqual(seen.read_text().split(), [first, *others])

@@ -45,9 +45,9 @@ class OneNode(fleet_case.FleetCase):
         self.node.run("run", "a", status=None)
         self.wait_ends("bad", 1)
         self.assertIn("outcome=failed", self.node.run("logs", "bad").stdout)
-        self.assertEqual(self.node.ended("good"), [])
-        at = self.node.status()["time"]
-        self.assertIn("the outcome of upstream job a was failed", self.node.run("why", "good", at, status=None).stdout)
+        self.wait_ends("good", 1)
+        self.assertEqual([(row["run"], row["outcome"]) for row in self.node.ended("good")], [(None, "skipped")])
+        self.assertIn("the outcome of a was failed", self.node.run("why", "good", status=None).stdout)
 
     def test_simultaneous_failures_trigger_one_run_each(self):
         self.node.add("alert", "--after", "*", "--outcome", "not-ok", "--shell", "sleep 2; echo $KATYDID_UPSTREAM_JOB")

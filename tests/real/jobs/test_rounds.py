@@ -92,11 +92,12 @@ class Rounds(fleet_case.FleetCase):
         self.fleet.join("two", node)
         node.run("emit", "go")
         fleet.wait_until(lambda: [row.get("tasks_failed") for row in listed(node, "up")] == [2], 30, "both have failed")
+        fleet.wait_until(lambda: outcomes(node, "down") == ["skipped"], 20, "the next step was not reached")
         node.run("retry", "up", "--on", "one")
         fleet.wait_until(lambda: outcomes(node, "up") == [None], 20, "the round has begun")
         self.assertIn("has not ended", node.run("retry", "up", "--on", "one", status=fleet.FAILED).stderr)
         node.run("retry", "up", "--on", "two", "--wait")
-        self.assertEqual((outcomes(node, "up"), outcomes(node, "down")), ([None], []))
+        self.assertEqual((outcomes(node, "up"), outcomes(node, "down")), ([None], ["skipped"]))
         os.mknod(self.gate)
         fleet.wait_until(lambda: outcomes(node, "up") == outcomes(node, "down") == ["ok"], 30, "the chain has gone on")
 

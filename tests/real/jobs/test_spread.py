@@ -84,7 +84,7 @@ class Outcome(three_nodes.ThreeNodeCase):
                          [["ok"], ["failed"]])
         fleet.wait_until(lambda: anna.ended("merge", "ok"), 20, "the job on one node follows the whole run")
         fleet.wait_until(lambda: [row["tasks_ok"] for row in anna.runs("pack")] == [3, 2], 20, "each node follows its own task")
-        self.assertEqual(len(anna.runs("merge")), 1)
+        self.assertEqual(len([row for row in anna.runs("merge") if row["run"]]), 1)
 
         cleo.stop()
         self.assertIn("missed: 2 ok, 1 offline", anna.run("run", "check", "--wait", "--", "nobody", status=fleet.FAILED).stdout)

@@ -459,7 +459,7 @@ int run_request_submit(const struct command_line *line, struct session *session,
     return status;
 }
 
-int run_request_prepare(const struct command_line *line, const struct session *session,
+int run_request_prepare(const struct command_line *line, struct session *session,
                         struct run_request *ret_request)
 {
     const char *job = name_short_job(session->view.job);
@@ -470,6 +470,8 @@ int run_request_prepare(const struct command_line *line, const struct session *s
                              job);
     if (session->view.row->paused)
         return print_failure("%s is paused; run `katydid resume %s` first", job, job);
+    if (command_line_has(line, "chain"))
+        RETURN_IF_ERROR(run_chain_check(&session->client));
     *ret_request = new_request(RUN_REQUEST_RUN, &session->view, within_ms);
     return COMMAND_DONE;
 }

@@ -8,7 +8,7 @@
 // returns a command_status.
 int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id) WARN_UNUSED;
 // Starts a request to run the session's job, with the deadline of --within. Fails if the job is paused.
-int run_request_prepare(const struct command_line *line, const struct session *session,
+int run_request_prepare(const struct command_line *line, struct session *session,
                         struct run_request *ret_request) WARN_UNUSED;
 // Signs and submits the request, waits as --wait and --chain say, and prints the outcome.
 int run_request_submit(const struct command_line *line, struct session *session,

@@ -49,7 +49,7 @@ static void print_run(const struct control_run *row)
 static void show_step(const struct follower *follower, const struct control_run *row)
 {
     const struct print_text note =
-        print_format("%s%s", row->status ? "" : "not started: ", reason_text(row->reason).text);
+        print_format("%s%s", row->status ? "" : "not followed: ", reason_text(row->reason).text);
     const struct control_reply reply = {.kind = CONTROL_REPLY_RUN, .is.run = *row};
     if (row->step == CONTROL_STEP_RUN || row->step == CONTROL_STEP_ABSENT)
         RESULT_ADD(follower->steps, reply_json(&reply, "job,run,outcome,reason,reason_code,node,exit_code"),
@@ -62,7 +62,7 @@ static void show_step(const struct follower *follower, const struct control_run 
 }
 
 // Shows the steps that have ended since the last call, or with `is_last` all the rest. After a retry, the
-// successes of earlier passes are left out.
+// successes of earlier passes are left out, like the branches that were not taken.
 static void show_steps(struct follower *follower, bool is_retry, bool is_last)
 {
     const struct chain_view *view = &follower->view;
@@ -73,7 +73,7 @@ static void show_steps(struct follower *follower, bool is_retry, bool is_last)
         if (row->step == CONTROL_STEP_RUN && status == LEDGER_OPEN)
             follower->busy_ms = clock_now_ms();
         if ((status == LEDGER_OPEN && !is_last) || hash_index_get(&follower->shown, key) ||
-            strcmp(row->job, follower->job) == 0 ||
+            strcmp(row->job, follower->job) == 0 || reason_find(row->reason, REASON_STEP_NOT_TAKEN) ||
             (is_retry && status == LEDGER_OK && row->ended_ms < follower->since_ms))
             continue;
         hash_index_put(&follower->shown, key, 1);
@@ -94,6 +94,12 @@ static int show_outcome(const struct control_run *chain, json_t *document)
                           name_short_job(chain->job), outcome[0] ? outcome : "no longer followed",
                           chain->reason[0] ? ": " : "", reason_text(chain->reason).text));
     return chain->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+}
+
+int run_chain_check(struct client *client)
+{
+    return client_execute(client, &(struct control_request){.kind = CONTROL_CHAIN}) ? client_end(client)
+                                                                                    : COMMAND_DONE;
 }
 
 int run_chain_follow(struct session *session, const struct control_run *first,

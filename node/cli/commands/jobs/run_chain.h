@@ -6,6 +6,8 @@
 
 #include <jansson.h>
 
+// Fails, before anything is requested, if the agent cannot follow chains: as a worker, or one older than 1.2.
+int run_chain_check(struct client *client) WARN_UNUSED;
 // Waits for the chain run of `first`, the finished manual run of the session's job. A step that is due has as
 // long as the `request` had to appear in the history. Prints one line for each other step or, with --json,
 // adds the keys `chain`, `chain_run` and `chain_outcome` to the document. Returns COMMAND_DONE if the chain

@@ -2,8 +2,11 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/api/api.h"
 #include "node/core/requests/chains/chain_tally.h"
+#include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/peer_query.h"
 
 #include <string.h>
@@ -16,12 +19,13 @@ static struct chain_subject subject_of(const struct answer *answer)
 
 void api_chain(struct api *api, uint64_t client, const struct control_request *request)
 {
-    if (!request->job[0] || ledger_root_is_zero(&request->root)) {
-        answer_last(api->answers, client, 2, "a chain run is named by one of its jobs and its root");
-        return;
-    }
     if (fleet_is_worker(api->fleet, &api->self->id)) {
         answer_last(api->answers, client, 1, "a worker cannot follow a chain; ask a peer");
+        return;
+    }
+    if (!request->job[0] || ledger_root_is_zero(&request->root)) {
+        answer_last(api->answers, client, request->job[0] ? 2 : 0, "%s",
+                    request->job[0] ? "a chain run is named by one of its jobs and its root" : "");
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -119,6 +123,28 @@ static void reply_step(struct api *api, const struct answer *answer, const struc
     }
 }
 
+// Names the joins by window at which the chain run ends. `named` has those of earlier calls.
+static void reply_windows(struct api *api, const struct answer *answer, const char *step,
+                          struct hash_index *named)
+{
+    const struct completions *store = &api->ingest->sources->completions;
+    NAME_INDEX_FOR_EACH (i, &store->index, step) {
+        const struct job *job = store->downstreams[i].job;
+        if (store->downstreams[i].is_step || hash_index_get(named, job->index))
+            continue;
+        const struct reason reason = reason_make(REASON_STEP_BY_WINDOW, job->name);
+        hash_index_put(named, job->index, 1);
+        reply(api, answer,
+              &(struct control_run){.job = job->name,
+                                    .count = 1,
+                                    .reason = reason.packed,
+                                    .exit_code = -1,
+                                    .step = CONTROL_STEP_OUTSIDE,
+                                    .after = &step,
+                                    .after_count = 1});
+    }
+}
+
 void api_chain_done(struct api *api, struct answer *answer)
 {
     CLEANUP(chain_tally_deinit) struct chain_tally tally = {0};
@@ -142,5 +168,9 @@ void api_chain_done(struct api *api, struct answer *answer)
     for (size_t i = 0; i < tally.order_count; i++)
         if (tally.steps[tally.order[i]].is_member)
             reply_step(api, answer, &tally, &tally.steps[tally.order[i]]);
+    CLEANUP(hash_index_deinit) struct hash_index named = {0};
+    for (size_t i = 0; i < tally.count; i++)
+        if (tally.steps[i].is_member)
+            reply_windows(api, answer, tally.steps[i].name, &named);
     answer_finish(api->answers, answer, 0);
 }
