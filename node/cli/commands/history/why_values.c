@@ -11,7 +11,8 @@
 
 #include <string.h>
 
-enum { TASK_COUNT_MAX = 16 }; // tasks whose values are shown; each costs a query
+enum { TASK_COUNT_MAX = 16 };   // tasks whose values are shown; each costs a query
+enum { READ_COUNT_MAX = 8192 }; // tasks that those queries may read in all; each reads the whole run
 
 struct search {
     struct client *client;
@@ -95,7 +96,8 @@ void why_values_add(struct client *client, const struct definition *definition, 
     client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .run = id.text, .limit = 1});
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
         task_rows_add(&rows, &reply.is.run);
-    const size_t count = MIN_OF(rows.count, (size_t)TASK_COUNT_MAX + 1); // the run and its tasks
+    const size_t shown = MIN_OF(1 + READ_COUNT_MAX / (rows.count + 1), (size_t)TASK_COUNT_MAX);
+    const size_t count = MIN_OF(rows.count, shown + 1); // the run and its tasks
     for (size_t i = 0; i < count; i++) {
         const struct control_run *row = &rows.rows[i];
         if (row->is_per_node ? !row->task_count : !row->is_task)
@@ -104,7 +106,7 @@ void why_values_add(struct client *client, const struct definition *definition, 
             add_outputs(&search, row);
     }
     if (count < rows.count && json_array_size(search.inputs) + json_array_size(search.outputs))
-        print_notice("inputs and outputs are shown only for the first %d tasks", TASK_COUNT_MAX);
+        print_notice("inputs and outputs are shown only for the first %s", print_count(shown, "task").text);
     arena_deinit(&search.arena);
 }
 
