@@ -186,8 +186,10 @@ static void become_ready(struct core *core)
 {
     if (core->self.is_ready || !core->self.is_loaded || !core->self.is_runner_ready)
         return;
-    for (size_t i = 0; i < core->early_count; i++)
+    for (size_t i = 0; i < core->early_count; i++) {
         run_events_frame(&core->schedule, &core->early[i]);
+        free((void *)(uintptr_t)core->early[i].data.data);
+    }
     orphans_replay_output(&core->schedule);
     free(core->early);
     core->early = NULL;
@@ -215,7 +217,8 @@ static void buffer_frame(struct core *core, const struct frame *frame)
         return;
     GROW(core->early, core->early_count + 1, core->early_capacity);
     core->early[core->early_count] = *frame;
-    core->early[core->early_count++].data = (struct bytes){0};
+    core->early[core->early_count++].data.data =
+        frame->data.size ? base_copy(frame->data.data, frame->data.size) : NULL;
 }
 
 static void warn_if_rejected(struct core *core, const struct frame *frame)
@@ -354,9 +357,12 @@ static void runner_frame(struct core *core, const struct frame *frame)
         return;
     case FRAME_STARTED:
     case FRAME_DENIED:
+    case FRAME_LISTS:
     case FRAME_ENDED:
     case FRAME_RUNNING:
-        if (core->self.is_loaded)
+        // A result must not overtake its lists.
+        if (core->self.is_loaded &&
+            !(core->early_count && core->early[core->early_count - 1].kind == FRAME_LISTS))
             run_frame(core, frame);
         else
             buffer_frame(core, frame);

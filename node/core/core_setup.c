@@ -143,6 +143,8 @@ void core_free(struct core *core)
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);
     authority_log_deinit(&core->self.authority);
+    for (size_t i = 0; i < core->early_count; i++)
+        free((void *)(uintptr_t)core->early[i].data.data);
     free(core->early);
     free(core);
 }

@@ -16,10 +16,17 @@
 
 #define RETRY_KEEP_MS (24 * 3600 * 1000LL) // maximum delay before a retry
 
+static void free_attempts(struct attempts_row *due)
+{
+    for (size_t i = 0; i < due->attempt_count; i++)
+        free(due->attempts[i].values);
+    free(due->attempts);
+}
+
 void attempts_deinit(struct attempt_table *table)
 {
     for (size_t i = 0; i < table->count; i++)
-        free(table->items[i].attempts);
+        free_attempts(&table->items[i]);
     free(table->items);
     finished_free(table->finished);
     receipts_free(table->receipts);
@@ -250,6 +257,9 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->loss = MAX_OF(attempt->loss, (uint8_t)loss_of(result));
         attempt->definition = result->definition;
         attempt->files = result->files.size_bytes ? result->files : attempt->files;
+        attempt->list_tag = MAX_OF(attempt->list_tag, result->list_tag);
+        if (!attempt->values)
+            attempt->values = row_copy_item_values(result);
         attempt->has_failed_collection |= collection_failure_find(result->reason) != NULL;
         if (reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES)
             attempt->awaited_total =
@@ -310,7 +320,7 @@ void attempts_remove(struct attempt_table *table, const struct attempts_key *key
     size_t at;
     if (!find(table, key, &at))
         return;
-    free(table->items[at].attempts);
+    free_attempts(&table->items[at]);
     SORTED_REMOVE(OWN(table, items), OWN(table, count), at);
 }
 
@@ -472,7 +482,7 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
         const struct attempts_row *parent = find_parent(&kept, due);
         if (parent && is_settled(parent, before_ms) &&
             (MAX_OF(parent->settled_ms, due->settled_ms) < before_ms || !was_assigned(due)))
-            free(due->attempts);
+            free_attempts(due);
         else
             kept.items[OWN(&kept, count)++] = *due;
     }
@@ -523,7 +533,7 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
         if (is_settled(due, before_ms) && is_old && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
             finished_add(&OWN(table, finished), due);
-            free(due->attempts);
+            free_attempts(due);
             settled--;
             continue;
         }
@@ -569,7 +579,7 @@ static void evict_first(struct attempt_table *table, struct finished *found, siz
     for (size_t i = 0; i < MIN_OF(count, found_count); i++) {
         is_evicted[found[i].index] = true;
         finished_add(&OWN(table, finished), &table->items[found[i].index]);
-        free(table->items[found[i].index].attempts);
+        free_attempts(&table->items[found[i].index]);
     }
     for (size_t i = 0; i < table->count; i++)
         if (!is_evicted[i])

@@ -44,6 +44,8 @@ struct attempt {
     int64_t started_ms;       // wall time of the start, if the executor has confirmed one; otherwise 0
     int64_t ended_ms;         // wall time of the result, or 0 if there is none
     struct content_ref files; // what it has collected
+    uint64_t list_tag;        // as in the result
+    char *values;             // owned; those of the task of an item, or NULL
     // Nonzero if the job's owner knows that the attempt is running although it has no local process for it.
     // The value is the ownership epoch in which the owner learned this. It is set when the executing node
     // reports the attempt during a takeover, when the owner sends the attempt to another node, or when the

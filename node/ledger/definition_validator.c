@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
 #include "node/ledger/guarantee.h"
+#include "proto/record/step_values.h"
 
 static bool check_join(const struct definition *definition, const struct definition_trigger *trigger,
                        struct trigger_error *ret_error)
@@ -68,6 +69,9 @@ static const char *check_fanout(const struct definition *definition)
     const enum spread_kind kind = definition->fanout.kind;
     if (!kind)
         return NULL;
+    if (definition_has_each(definition) && definition->guarantee == DEFINITION_AT_MOST_ONCE)
+        return "a job with `each` cannot be at-most-once; `on_lost: report` keeps lost tasks from being "
+               "repeated";
     if (kind != SPREAD_SHARDS && kind != SPREAD_TASKS && definition->node[0])
         return "the job runs on several nodes, but `node` names one node; select them with `where`";
     if (has_local_trigger(definition) || due_count_kind(definition, DEFINITION_MEMBER))
@@ -155,4 +159,14 @@ const char *validator_find_unused(const struct definition *definition)
     if (definition->event_input && !has_events)
         return "`stdin: event` requires an event trigger or a stream";
     return NULL;
+}
+
+struct reason validator_check_list(const struct definition *definition, const struct values_list *list)
+{
+    const struct definition_each *each = &definition->each;
+    const uint32_t limit = definition_item_count_max(definition);
+    if (!list->content.size_bytes)
+        return reason_make(REASON_LIST_MISSING, each->job, each->key);
+    return list->count > limit ? reason_make(REASON_LIST_TOO_LONG, each->key, each->job, list->count, limit)
+                               : (struct reason){0};
 }

@@ -26,4 +26,8 @@ struct reason validator_find_conflict(const struct definition *definition);
 // the parser refuses it as a likely mistake.
 const char *validator_find_unused(const struct definition *definition);
 
+struct values_list;
+// Returns why a job with `each` cannot run for this list, or an empty reason.
+struct reason validator_check_list(const struct definition *definition, const struct values_list *list);
+
 #endif

@@ -9,12 +9,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void free_run(struct history_run *run)
+{
+    free(run->reason);
+    free(run->values);
+}
+
 void history_drop_attempts(struct history_item *row)
 {
     while (row->run_count)
-        free(row->runs[--row->run_count].reason);
+        free_run(&row->runs[--row->run_count]);
     while (row->other_count)
-        free(row->others[--row->other_count].reason);
+        free_run(&row->others[--row->other_count]);
     free(row->runs);
     free(row->others);
     free(row->later_reason);
@@ -138,6 +144,9 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->signal = result->signal;
     run->output_bytes = result->output_bytes;
     run->files = result->files;
+    run->list_tag = result->list_tag;
+    free(run->values);
+    run->values = row_copy_item_values(result);
     run->log = result->log;
     free(run->reason);
     run->reason = base_copy_text(result->reason);

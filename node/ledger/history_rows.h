@@ -33,7 +33,9 @@ struct history_run {
     int32_t exit_code, signal;
     uint64_t output_bytes;
     struct content_ref files;
-    struct hash log; // hash of the last output segment, or zero
+    uint64_t list_tag; // as in the result
+    char *values;      // owned; those of the task of an item, or NULL
+    struct hash log;   // hash of the last output segment, or zero
     struct ledger_usage usage;
     uint64_t generation; // the executor's generation, from the claim
     bool is_rerun;       // a claim says that the previous attempt was lost or presumed lost

@@ -243,3 +243,10 @@ struct node_id row_record_page(size_t index)
 {
     return spread_target((struct spread_task){.number = (uint16_t)(index + 1), .count = SPREAD_COUNT_MAX});
 }
+
+char *row_copy_item_values(const struct ledger_result *result)
+{
+    const struct bytes values = result->values;
+    return result->list_tag && values.size ? memcpy(base_alloc(values.size + 1, 1), values.data, values.size)
+                                           : NULL;
+}

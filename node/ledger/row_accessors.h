@@ -56,6 +56,9 @@ int64_t row_written_ms(const struct event_row *row);
 // start. A further round keeps the place of the run that it repeats, and so hides no later failure.
 int64_t row_result_order_ms(const struct ledger_result *result);
 int64_t row_skip_order_ms(const struct ledger_skip *skip);
+// Returns the values of the task of an item as text, which the caller frees. Returns NULL for other results,
+// and if there are none.
+char *row_copy_item_values(const struct ledger_result *result);
 // Returns the status of a result or skip record, and LEDGER_OPEN for other rows.
 enum ledger_status row_status(const struct event_row *row);
 

@@ -19,7 +19,7 @@ const selects = (job, { name, role, state, labels }) => state !== "left" && (job
 // Describes where a run goes if no node is chosen. `spread` is "one", "all", "N" or "shards N".
 function reachOf({ spread }, nodes) {
     if (nodes.length === 1) return nodes[0].name;
-    if (spread === "all") return count(nodes.length, "node");
+    if (spread === "all" || spread === "each") return count(nodes.length, "node");
     const [word, shards] = spread.split(" ");
     return `${shards ? `up to ${Math.min(shards, nodes.length)}` : word} of ${count(nodes.length, "node")}`;
 }

@@ -65,9 +65,13 @@ enum {
     LIMIT_CLAIM_COUNT_MAX = 60, // due times in one claim
     LIMIT_COMPARED_JOB_COUNT_MAX = 64,
     LIMIT_EVENT_DATA_SIZE_MAX = 4096,
-    LIMIT_PAYLOAD_SIZE_MAX = 1024 * 1024,    // the data of a delivery
-    LIMIT_CAUSE_RECORD_SIZE_MAX = 28 * 1024, // an event or run request within a result
-    LIMIT_VALUES_SIZE_MAX = 4096,            // what one run writes to $KATYDID_OUTPUT
+    LIMIT_PAYLOAD_SIZE_MAX = 1024 * 1024,          // the data of a delivery
+    LIMIT_CAUSE_RECORD_SIZE_MAX = 28 * 1024,       // an event or run request within a result
+    LIMIT_VALUES_SIZE_MAX = 4096,                  // what one run writes to $KATYDID_OUTPUT
+    LIMIT_ITEM_VALUES_SIZE_MAX = 1024,             // the same for the task of an item
+    LIMIT_LISTS_SIZE_MAX = LIMIT_PAYLOAD_SIZE_MAX, // all of $KATYDID_OUTPUT, including lists
+    LIMIT_ITEM_SIZE_MAX = 4096,
+    LIMIT_ITEM_COUNT_MAX = 10000, // tasks of one run of a job with `each`
     LIMIT_INPUT_COUNT_MAX = 32,
     LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events of one class of signers
     LIMIT_WATCHED_FILE_COUNT_MAX = 100000,    // matching files in a watched directory

@@ -341,6 +341,7 @@
     FIELD(24, PART, usage, NULL, ledger_usage, Usage) \
     FIELD(800, CONTENT, files, "files_bytes", 801) /* what the run has collected */ \
     FIELD(802, CONTENT, task_index, NULL, 803) /* lists what its tasks have collected */ \
+    FIELD(1280, U64, list_tag, NULL) /* as in struct ledger_result */ \
     /* For fan-out runs (proto/record/spread_settings.h). JSON has `is_task` and the counts, because */ \
     /* event streams send tasks separately, and the `failed` filter omits some. */ \
     FIELD(212, ID, target, NULL, node_id) /* of a task, or zero */ \

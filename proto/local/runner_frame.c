@@ -51,7 +51,7 @@ static void target(struct wire *wire, struct frame_start *start)
         return;
     WIRE_NUMBER(wire, task->number, 2);
     WIRE_NUMBER(wire, task->count, 2);
-    wire_check(wire, task->number && task->number <= task->count && task->count <= SPREAD_COUNT_MAX);
+    wire_check(wire, task->number && task->number <= task->count && task->count <= LIMIT_ITEM_COUNT_MAX);
 }
 
 static void start(struct wire *wire, struct frame *frame)
@@ -237,12 +237,23 @@ static void data(struct wire *wire, struct frame *frame)
     wire_rest(wire, &frame->data);
 }
 
-// The highest bits of the size say that a receipt and collected files precede the values.
+// Only the task of an item has this part.
+static void list_tag(struct wire *wire, struct frame *frame)
+{
+    if (wire->out ? !frame->result.list_tag : !wire->reader.rest.size)
+        return;
+    WIRE_NUMBER(wire, frame->result.list_tag, 8);
+    wire_check(wire, frame->result.list_tag != 0);
+}
+
+// The highest bits of the size say that a receipt, collected files and lists precede the values.
 static void values(struct wire *wire, struct frame *frame)
 {
-    enum { HAS_RECEIPT = 0x8000, HAS_FILES = 0x4000 };
+    enum { HAS_RECEIPT = 0x8000, HAS_FILES = 0x4000, HAS_LISTS = 0x2000 };
+    struct content_ref *lists = &frame->result.lists;
     uint16_t size = (uint16_t)(frame->data.size | (hash_is_zero(&frame->result.receipt) ? 0U : HAS_RECEIPT) |
-                               (frame->result.files.size_bytes ? HAS_FILES : 0U));
+                               (frame->result.files.size_bytes ? HAS_FILES : 0U) |
+                               (lists->size_bytes || frame->result.list_tag ? HAS_LISTS : 0U));
     WIRE_NUMBER(wire, size, 2);
     if (size & HAS_RECEIPT) {
         WIRE_BYTES(wire, frame->result.receipt.b);
@@ -255,6 +266,14 @@ static void values(struct wire *wire, struct frame *frame)
         wire_check(wire,
                    frame->result.files.size_bytes && frame->result.files.size_bytes <= CONTENT_SIZE_MAX);
         size ^= HAS_FILES;
+    }
+    if (size & HAS_LISTS) {
+        WIRE_BYTES(wire, lists->hash.b);
+        WIRE_NUMBER(wire, lists->size_bytes, 4);
+        WIRE_NUMBER(wire, frame->result.list_tag, 8);
+        wire_check(wire, (lists->size_bytes || frame->result.list_tag) &&
+                             lists->size_bytes <= LIMIT_LISTS_SIZE_MAX);
+        size ^= HAS_LISTS;
     }
     data(wire, frame);
     wire_check(wire, frame->data.size == size && size <= LIMIT_VALUES_SIZE_MAX &&
@@ -271,7 +290,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_ZONE] = {name, data},
     [FRAME_RECORD_ACK] = {record, ok, reason},
     [FRAME_NEED] = {record},
-    [FRAME_STARTED] = {run, start, process},
+    [FRAME_STARTED] = {run, start, process, list_tag},
     [FRAME_DENIED] = {run, start, rule, reason},
     [FRAME_ENDED] = {run, start, reason, process, end, usage, values},
     [FRAME_FILE_CHANGED] = {start, name, batch},
@@ -303,6 +322,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_BOOT_TIME] = {due},
     [FRAME_FILES_CLIENT] = {data},
     [FRAME_ADDRESSES] = {data},
+    [FRAME_LISTS] = {ok, data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

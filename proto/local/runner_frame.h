@@ -75,8 +75,7 @@ enum frame_kind {
     // The network process asks for the secret of the webhook in the definition `record`. The runner's reply
     // has the same kind and `record`, and the value in `data` unless there is a `reason`.
     FRAME_WEBHOOK_SECRET,
-    // A piece of the payload of the event or run request `cause`, for the next START only; with `ok`, the
-    // first
+    // A piece of the payload or the upstream lists of `cause`, for the next START only; with `ok`, the first
     FRAME_PAYLOAD,
     // The runner's report on the stream trigger in `start`: its problem in `reason`, and a struct
     // stream_activity in `data`
@@ -92,6 +91,8 @@ enum frame_kind {
     // From the runner, when a host name resolves to other addresses. `data` has the new --advertise and
     // --seed options, each word followed by NUL.
     FRAME_ADDRESSES,
+    // From the runner: a piece of the lists of the FRAME_ENDED that follows; with `ok`, the first
+    FRAME_LISTS,
     FRAME_KIND_COUNT,
 };
 
@@ -228,6 +229,8 @@ struct frame_result {
     uint64_t written_bytes, frozen_ms;
     struct hash receipt;      // allows a retry (ballot.h), or zero
     struct content_ref files; // what the run has collected
+    struct content_ref lists; // this and the next: as in struct ledger_result
+    uint64_t list_tag;        // also in STARTED
 };
 
 struct frame {

@@ -33,6 +33,20 @@
     ROW(INPUT_NOT_PLAIN, OTHER, \
         "input {variable}: the value from {job:job} starts with - or has special characters; add :raw to " \
         "the input to accept it") \
+    ROW(LIST_MISSING, OTHER, "{job:job} wrote no list {key} to $KATYDID_OUTPUT|; write NAME<<END, one item per line, and END") \
+    ROW(LIST_WITHOUT_UPSTREAM, OTHER, "this run has no list, because no known run of {job:job} started it|; run that job") \
+    ROW(LIST_TOO_LONG, OTHER, \
+        "the list {key} of {job:job} has {count:number} items, but the limit is {limit:number}|; shorten it, or see --each-max") \
+    ROW(LIST_CHANGED, OTHER, "the upstream run was executed twice, and the tasks got different lists|; use `katydid retry`") \
+    ROW(LIST_UNAVAILABLE, OTHER, \
+        "no reachable node has the upstream job's list|; use `katydid retry` when all are online, or run that job again") \
+    ROW(LISTS_LOST, OTHER, "the agent stopped before the run's lists were stored") \
+    ROW(LISTS_TOO_LARGE, OTHER, \
+        "wrote {size:number} bytes to $KATYDID_OUTPUT, but the limit with lists is {limit:number}; shorten them") \
+    ROW(LIST_MALFORMED, OTHER, \
+        "line {line:number} of $KATYDID_OUTPUT is not KEY=value, an item of up to 4 KiB in UTF-8, or the start of a list that ends") \
+    ROW(ITEM_NOT_PLAIN, OTHER, \
+        "item {number:number} from {job:job} starts with - or has special characters; add :raw to `each` to accept it") \
     ROW(USER_NEEDS_ROOT, OTHER, \
         "user {user}: this agent was not started as root, so it cannot switch users") \
     ROW(LABELS_UNVERIFIED, OTHER, "this node's labels are not verified yet") \

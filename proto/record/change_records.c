@@ -162,7 +162,8 @@ static void check_retry(struct codec *codec, const struct run_request *request)
 {
     if (!run_request_is_retry(request))
         codec_check(codec, !request->context_count && !request->done_count && !request->done_nodes.size &&
-                               !request->upstream_files.size);
+                               !request->upstream_files.size && !request->list.content.size_bytes &&
+                               !request->done_items.size);
     else
         codec_check(codec, request->action == RUN_REQUEST_RUN && !request->from_ms);
     for (size_t i = 0; i < request->context_count; i++)
@@ -234,6 +235,10 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(801, struct run_request, keeps_files),
     CODEC_ID_OR_ZERO(802, struct run_request, kept_files.hash),
     CODEC_NUMBER(803, struct run_request, kept_files.size_bytes, 0, CONTENT_SIZE_MAX),
+    CODEC_ID_OR_ZERO(1280, struct run_request, list.content.hash),
+    CODEC_NUMBER(1281, struct run_request, list.content.size_bytes, 0, LIMIT_LISTS_SIZE_MAX),
+    CODEC_NUMBER(1282, struct run_request, list.count, 0, LIMIT_ITEM_COUNT_MAX),
+    CODEC_BYTES(1283, struct run_request, done_items, LIMIT_ITEM_COUNT_MAX / 8 + 1),
     CODEC_ANY(1050, struct run_request, dismisses_drops),
     CODEC_ANY(15, struct run_request, has_arguments),
     CODEC_TEXTS(16, struct run_request, arguments, argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX,

@@ -10,6 +10,7 @@
 #include "proto/record/authority_records.h"
 #include "proto/record/content_ref.h"
 #include "proto/record/ledger_records.h"
+#include "proto/record/step_values.h"
 
 enum {
     CHANGE_MALFORMED = 1,
@@ -113,6 +114,8 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     struct bytes upstream_files;   // hash | size u64 for each job in the context's KATYDID_UPSTREAM_JOB
     bool keeps_files;              // tasks that are not run again have collected files
     struct content_ref kept_files; // the task index of the repeated run, or empty if it has none
+    struct values_list list;       // for a job with `each`; the signer must be allowed to define it
+    struct bytes done_items;       // in place of `done` for such a job: a bitmap, from bit 0 for task 1
     struct task_change tasks;
     // Ends the report of the requests that the job has dropped so far. It travels in the cancellation of a
     // run that does not exist, which older nodes pass on without acting.

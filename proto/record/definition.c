@@ -294,6 +294,7 @@ static const struct {
 } DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
                      {FEATURES_FILES, definition_has_files},
                      {FEATURES_SEALED_FILES, definition_seals_files},
+                     {FEATURES_EACH, definition_has_each},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},
                      {FEATURES_ENSURE, definition_is_ensured}};
@@ -346,6 +347,13 @@ static void definition_read_needs(struct codec *codec, struct definition *defini
         codec_check(codec, (listed >> i & 1) || !DERIVED_NEEDS[i].applies(definition));
 }
 
+static bool is_in_namespace(const char *job, const struct definition *definition)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    return name_split_job(job, namespace_name, name) &&
+           strcmp(namespace_name, definition->namespace_name) == 0;
+}
+
 static void definition_check(struct codec *codec, void *out)
 {
     struct definition *definition = out;
@@ -379,6 +387,10 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
     codec_check(codec, spread_is_valid(&definition->fanout));
+    if (definition_has_each(definition))
+        codec_check(codec, definition->fanout.kind == SPREAD_SHARDS &&
+                               is_in_namespace(definition->each.job, definition) && definition->each.key &&
+                               values_is_key(bytes_of_text(definition->each.key)));
     codec_check(codec,
                 task_list_is_valid(&definition->batch, &definition->fanout, definition_priority(definition)));
     codec_check(codec, !definition->batch.count || transient_is_job(definition->name));
@@ -496,6 +508,10 @@ static const struct codec_field FIELDS[] = {
     CODEC_NUMBER(104, struct definition, fanout.batch_percent, 0, 100),
     CODEC_SPAN(105, struct definition, fanout.wait_ms),
     CODEC_NUMBER(106, struct definition, fanout.failed_percent, 0, 100),
+    CODEC_TEXT_OR_NULL(1280, struct definition, each.job, NAME_JOB_SIZE - 1),
+    CODEC_TEXT_OR_NULL(1281, struct definition, each.key, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(1282, struct definition, each.is_raw),
+    CODEC_NUMBER(1283, struct definition, each.count_max, 0, LIMIT_ITEM_COUNT_MAX),
     CODEC_NAME_OR_EMPTY(620, struct definition, batch.name),
     CODEC_ANY(621, struct definition, batch.submission),
     CODEC_NUMBER(622, struct definition, batch.round, 0, INT32_MAX),

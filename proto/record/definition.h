@@ -139,6 +139,15 @@ struct definition_input { // passes a value of an upstream job (step_values.h) t
     bool is_raw; // accept a value that fails values_is_plain()
 };
 
+// Gives a run one shard for each item of an upstream job's list (step_values.h). The job's `fanout.count`
+// then says only how many of them are open at a time.
+struct definition_each {
+    const char *job; // "namespace/name", or NULL if the job has no `each`
+    const char *key;
+    bool is_raw;        // as for an input
+    uint32_t count_max; // a longer list fails the run; 0 for LIMIT_ITEM_COUNT_MAX
+};
+
 struct definition_secret { // passes a secret to the command
     const char *variable;
     const char *name; // of a secret in the job's namespace
@@ -288,6 +297,7 @@ struct definition {
     enum definition_spread spread;
     struct spread fanout;   // how a run is split into tasks; if set, `spread` is DEFINITION_SPREAD_ONE
     struct task_list batch; // set if fanout.kind is SPREAD_TASKS
+    struct definition_each each;
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;
@@ -317,8 +327,10 @@ const char *definition_find_unmet_need(const struct definition *definition);
 // Returns true if the job has a setting that came with FEATURES_DELIVERIES. The encoder lists that feature in
 // `needs` exactly then.
 bool definition_needs_deliveries(const struct definition *definition);
-bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
-bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
+bool definition_has_files(const struct definition *definition);          // the same for FEATURES_FILES
+bool definition_seals_files(const struct definition *definition);        // and for FEATURES_SEALED_FILES
+bool definition_has_each(const struct definition *definition);           // and for FEATURES_EACH
+uint32_t definition_item_count_max(const struct definition *definition); // of a job with `each`
 // And for FEATURES_KILL_SETTINGS. `control-group` does not need it, because that is what 1.1.0 does.
 bool definition_needs_kill_settings(const struct definition *definition);
 // Returns true if the job has `restart: always` (node/core/jobs/job/services.h).

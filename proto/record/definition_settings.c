@@ -172,3 +172,13 @@ size_t definition_list_replaced(const struct definition *before, const struct ha
                                                         MIN_OF(before->replaced[i].until_ms, until_ms)};
     return count;
 }
+
+bool definition_has_each(const struct definition *definition)
+{
+    return definition->each.job != NULL;
+}
+
+uint32_t definition_item_count_max(const struct definition *definition)
+{
+    return definition->each.count_max ? definition->each.count_max : LIMIT_ITEM_COUNT_MAX;
+}

@@ -29,6 +29,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_SEALED_FILES,
                                         FEATURES_LARGE_ROLLOUTS,
                                         FEATURES_ENSURE,
+                                        FEATURES_EACH,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif
@@ -117,6 +118,8 @@ const char *features_find_missing(const struct features *features, const struct 
     // A definition that has not been encoded yet does not list these.
     if (definition_is_ensured(definition) && !features_has(features, FEATURES_ENSURE))
         return FEATURES_ENSURE;
+    if (definition_has_each(definition) && !features_has(features, FEATURES_EACH))
+        return FEATURES_EACH;
     if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
         return FEATURES_SEALED_FILES;
     if (definition_needs_kill_settings(definition) && !features_has(features, FEATURES_KILL_SETTINGS))

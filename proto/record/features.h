@@ -37,6 +37,7 @@ struct definition;
 
 #define FEATURES_TRIGGER_IDS "trigger-ids" // since 1.2: definition.trigger_ids
 #define FEATURES_ROUNDS      "rounds"      // since 1.2: struct ledger_round
+#define FEATURES_EACH        "each"        // since 1.2: struct definition_each
 
 enum {
     FEATURES_COUNT_MAX = 32,

@@ -349,6 +349,8 @@ static void ledger_read_result(struct codec *codec, void *out)
                 !values_find_malformed(result->values) && (result->count == 1 || !result->values.size));
     codec_check(codec, !result->span_ms || (result->is_summary && result->absent_count &&
                                             hash_is_zero(&result->occurrence.cause)));
+    codec_check(codec, !result->lists.size_bytes || result->values.size);
+    codec_check(codec, !result->list_tag || result->values.size <= LIMIT_ITEM_VALUES_SIZE_MAX);
     result->late_ms = ledger_read_times(codec, in->late_ms, in->n_late_ms, result->count);
     result->took_ms = ledger_read_times(codec, in->took_ms, in->n_took_ms, result->count);
     if (result->count == 1)
@@ -415,6 +417,9 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
     CODEC_NUMBER(801, struct ledger_result, files.size_bytes, 0, CONTENT_SIZE_MAX),
+    CODEC_ID_OR_ZERO(1280, struct ledger_result, lists.hash),
+    CODEC_NUMBER(1281, struct ledger_result, lists.size_bytes, 0, LIMIT_LISTS_SIZE_MAX),
+    CODEC_ANY(1282, struct ledger_result, list_tag),
     CODEC_BYTES(220, struct ledger_result, values, LIMIT_VALUES_SIZE_MAX),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
 };

@@ -158,6 +158,8 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     int32_t signal;           // signal that ended the command, or 0
     struct bytes values;      // for downstream jobs (step_values.h); empty if the result covers several runs
     struct content_ref files; // the archive of what the run has collected
+    struct content_ref lists; // that the run has written (step_values.h)
+    uint64_t list_tag;        // values_list_tag() of the list from which the task has its item, or 0
     // A copy of the event, run request or membership change that triggered the run, if that has data or did
     // not succeed. The original expires, and `katydid why` and `retry` need it.
     struct bytes cause_record;

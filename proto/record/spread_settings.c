@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/base/limits.h"
+
 bool spread_is_valid(const struct spread *spread)
 {
     bool has_rolling = spread->canary_count || spread->batch_count || spread->batch_percent ||
@@ -37,6 +39,6 @@ struct spread_task spread_task_of(const struct node_id *target)
                                          (uint16_t)(target->b[NUMBER_AT] << 8 | target->b[NUMBER_AT + 1]),
                                      .count = (uint16_t)(target->b[COUNT_AT] << 8 | target->b[COUNT_AT + 1])};
     bool is_task = memcmp(target, &zero, COUNT_AT) == 0 && task.number && task.number <= task.count &&
-                   task.count <= SPREAD_COUNT_MAX;
+                   task.count <= LIMIT_ITEM_COUNT_MAX;
     return is_task ? task : (struct spread_task){0};
 }

@@ -88,7 +88,8 @@ static void dispatch(struct world *world, enum frame_kind kind)
     struct runner *runner = &world->runner;
     const size_t run_count = runner->processes.count, parked_count = runner->parked.count;
     const bool is_valid = kind >= FRAME_RECORD && kind != FRAME_FILES_CLIENT && kind != FRAME_FILES_READY &&
-                          kind != FRAME_BALLOT && (kind < FRAME_STREAM || kind > FRAME_LINE_PART);
+                          kind != FRAME_BALLOT && kind < FRAME_ADDRESSES &&
+                          (kind < FRAME_STREAM || kind > FRAME_LINE_PART);
     world->is_suspended &= kind != FRAME_RESUME;
     world->is_accepted = false;
     runner_listen(runner);

@@ -86,7 +86,10 @@ void job_text_when(const struct definition *definition, const struct job_text_vi
 static void add_spread(const struct definition *definition, const char *separator, struct buffer *out)
 {
     const struct spread *parts = &definition->fanout;
-    if (parts->count)
+    if (definition_has_each(definition))
+        buffer_add_format(out, "%seach %s.%s", separator, name_short_job(definition->each.job),
+                          definition->each.key);
+    else if (parts->count)
         buffer_add_format(out, "%s%u %s", separator, (unsigned)parts->count,
                           parts->kind == SPREAD_SHARDS  ? "shards"
                           : parts->kind == SPREAD_TASKS ? "tasks"
@@ -120,7 +123,9 @@ struct job_text_word job_text_spread(const struct definition *definition)
 {
     const struct spread *parts = &definition->fanout;
     struct job_text_word word = {"one"};
-    if (parts->count)
+    if (definition_has_each(definition))
+        word = (struct job_text_word){"each"};
+    else if (parts->count)
         snprintf(word.text, sizeof word.text, "%s%u", parts->kind == SPREAD_SHARDS ? "shards " : "",
                  (unsigned)parts->count);
     else if (parts->kind || definition->spread == DEFINITION_SPREAD_ALL)

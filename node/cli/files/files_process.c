@@ -246,6 +246,18 @@ static bool read_index(const struct content_stream *stream, struct buffer *index
     return outcome != CONTENT_STREAM_STOPPED;
 }
 
+// Writes a task's values beside its folder, as complete lines.
+static void write_values(const char *folder, struct bytes values)
+{
+    if (!values.size)
+        return;
+    AUTO_FREE char *path = print_new("%s.values", folder);
+    CLEANUP(file_close_fd) int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (file < 0 || file_write(file, values) != 0 ||
+        (values.data[values.size - 1] != '\n' && file_write(file, bytes_of_text("\n")) != 0))
+        fail_at(path);
+}
+
 // Gives each task a subfolder. The tasks of a retry come first, and hide those that they have repeated.
 static void unpack_tasks(struct content_stream stream, struct buffer *index, const char *folder)
 {
@@ -264,7 +276,10 @@ static void unpack_tasks(struct content_stream stream, struct buffer *index, con
         } else if (mkdir(path, 0755) != 0) {
             if (errno != EEXIST)
                 fail_at(path);
-        } else if (entry.files.size_bytes) {
+        } else {
+            write_values(path, entry.values);
+            if (!entry.files.size_bytes)
+                continue;
             require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");
             unpack_archive(&stream, path);
         }

@@ -5,6 +5,7 @@
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
+#include "proto/base/text.h"
 #include "proto/record/step_values.h"
 
 static const char RAW[] = ":raw";
@@ -18,11 +19,10 @@ static bool depends_on(const struct definition *definition, const char *job)
     return false;
 }
 
-static bool read_input(struct job_reading *reading, const struct job_file_node *map,
+static bool read_input(struct job_reading *reading, const struct job_file_node *node,
                        const struct definition_pair *pair, struct definition_input *ret)
 {
     struct arena *arena = reading->value.arena;
-    const struct job_file_node *node = job_file_find(map, pair->key);
     const size_t size = strcspn(pair->value, ":");
     const char *source = arena_text(arena, bytes_of(pair->value, size)), *dot = strrchr(source, '.');
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
@@ -53,7 +53,7 @@ bool job_input_read(struct job_reading *reading, const struct job_file_node *nod
         return job_reading_fail(reading, node, "more than %d inputs", LIMIT_INPUT_COUNT_MAX);
     struct definition_input *inputs = arena_alloc(reading->value.arena, count + 1, sizeof *inputs);
     for (size_t i = 0; i < count; i++)
-        if (!read_input(reading, node, &pairs[i], &inputs[i]))
+        if (!read_input(reading, job_file_find(node, pairs[i].key), &pairs[i], &inputs[i]))
             return false;
     reading->definition->inputs = inputs;
     reading->definition->input_count = count;
@@ -72,6 +72,42 @@ void job_input_print(struct buffer *out, const void *record)
                                                               input->key, input->is_raw ? RAW : "")};
     }
     yaml_writer_pairs(out, pairs, definition->input_count);
+}
+
+// ---- each ----
+
+bool job_input_read_each(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition *definition = reading->definition;
+    struct definition_input list = {0};
+    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a list like extract.stores") ||
+        !read_input(reading, node, &(struct definition_pair){.value = node->text}, &list))
+        return false;
+    const struct definition_trigger *after = definition->triggers;
+    if (definition->trigger_count > 1 ||
+        (!after->all && (after->job_count > 1 || strcmp(after->jobs[0], list.job) != 0)))
+        return job_reading_fail(
+            reading, node, "every run needs the list of %s; remove other triggers, patterns and `wait: any`",
+            name_short_job(list.job));
+    if (!text_starts_with(list.job,
+                          arena_text_format(reading->value.arena, "%s/", definition->namespace_name)))
+        return job_reading_fail(reading, node, "%s is in another namespace, and lists stay within theirs",
+                                list.job);
+    if (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ONE)
+        return job_reading_fail(reading, node,
+                                "the list determines the tasks; leave out `spread`, `shards` and `rolling`");
+    definition->fanout = (struct spread){.kind = SPREAD_SHARDS, .count = SPREAD_COUNT_MAX};
+    definition->each = (struct definition_each){.job = list.job, .key = list.key, .is_raw = list.is_raw};
+    return true;
+}
+
+void job_input_print_each(struct buffer *out, const void *record)
+{
+    const struct definition_each *each = &((const struct definition *)record)->each;
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    if (each->job)
+        yaml_writer_value(out, arena_text_format(&arena, "%s.%s%s", name_short_job(each->job), each->key,
+                                                 each->is_raw ? RAW : ""));
 }
 
 // ---- secrets ----

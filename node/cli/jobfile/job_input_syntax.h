@@ -1,5 +1,5 @@
 // job_input_syntax.h - the job-file keys whose variables get their values when a run starts: `input`,
-// `secrets` and `secret_files`.
+// `each`, `secrets` and `secret_files`.
 #ifndef NODE_CLI_JOBFILE_JOB_INPUT_SYNTAX_H
 #define NODE_CLI_JOBFILE_JOB_INPUT_SYNTAX_H
 
@@ -7,6 +7,8 @@
 
 job_reading_key job_input_read; // call after the `after` triggers were read
 void job_input_print(struct buffer *out, const void *record);
+job_reading_key job_input_read_each; // call after all triggers, `spread` and `rolling` were read
+void job_input_print_each(struct buffer *out, const void *record);
 
 // `secrets` and `secret_files` are each a map from variables to names of secrets, or a list of items "NAME"
 // or "VARIABLE=NAME". A plain NAME sets the variable NAME under `secrets`, and NAME_FILE under

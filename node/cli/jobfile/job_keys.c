@@ -393,6 +393,13 @@ const struct job_key job_keys[] = {
     {"rolling", "max_failures", JOB(PERCENT, fanout.failed_percent, 100),
      OPTION("max-failures", "N%", "stop the rollout when more than this share of the nodes has failed; "
             "`katydid resume` continues it", .default_text = "0%")},
+    {"each", "list", TYPE(TEXT, 0),
+     OPTION("each", "JOB.KEY", "run one task for each item of a list that the upstream job wrote, with the "
+            "item in KATYDID_ITEM; with the suffix :raw, items may contain any characters"),
+     JOB_KEY_PER_JOB | JOB_KEY_SHORT | JOB_KEY_REQUIRED, .read = job_input_read_each,
+     .print = job_input_print_each},
+    {"each", "max", JOB(COUNT, each.count_max, LIMIT_ITEM_COUNT_MAX),
+     OPTION("each-max", "N", "fail the run if the list has more items", .default_text = "10000")},
 
     {"time_limit", NULL, PLAIN(time_limit_ms),
      OPTION("time-limit", "DUR|none", "stop a run after this long", .default_text = "24h", .alias = "timeout",

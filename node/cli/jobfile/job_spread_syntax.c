@@ -79,7 +79,8 @@ static struct print_text describe_batch(const struct spread *spread)
 void job_spread_print(struct buffer *out, const void *record)
 {
     const struct definition *definition = record;
-    if (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ONE)
+    if (!definition_has_each(definition) &&
+        (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ONE))
         buffer_add_text(out, job_text_spread(definition).text);
 }
 
@@ -107,13 +108,17 @@ static void explain_rolling(const struct spread *spread, struct phrase *phrase)
         phrase_add(phrase, "; stops when one fails");
 }
 
-void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE])
+void job_spread_explain(const struct definition *definition, char ret_text[JOB_SPREAD_TEXT_SIZE])
 {
+    const struct spread *spread = &definition->fanout;
     struct phrase phrase;
     unsigned count = spread->count;
     phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_SIZE);
     if (spread->kind == SPREAD_ROLLING)
         explain_rolling(spread, &phrase);
+    else if (definition_has_each(definition))
+        phrase_add(&phrase, "once for each of up to %u items, with KATYDID_ITEM; succeeds if all do",
+                   (unsigned)definition_item_count_max(definition));
     else if (spread->kind)
         phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; succeeds if all do",
                    spread->kind == SPREAD_SHARDS ? "in" : "on", count,

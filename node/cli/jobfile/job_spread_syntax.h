@@ -24,6 +24,6 @@ enum { JOB_SPREAD_TEXT_SIZE = 256 };
 
 // Describes in plain words how a run is distributed over nodes. The text is empty for a job that runs on one
 // node.
-void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE]);
+void job_spread_explain(const struct definition *definition, char ret_text[JOB_SPREAD_TEXT_SIZE]);
 
 #endif

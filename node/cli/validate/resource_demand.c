@@ -158,7 +158,7 @@ static int check_spread(const struct definition *definition, size_t matching)
         return print_failure(
             "%s: needs %u nodes, but only %s; request fewer nodes, or %u shards, which can share a node", job,
             count, match.text, count);
-    if (spread->kind == SPREAD_SHARDS && matching && matching < count)
+    if (spread->kind == SPREAD_SHARDS && !definition_has_each(definition) && matching && matching < count)
         print_notice("%s: %u shards, but only %s; some nodes will run several shards", job, count,
                      match.text);
     return COMMAND_DONE;

@@ -145,6 +145,11 @@ static bool hides_tasks(const struct pace *upstream, const struct definition *do
 
 static void warn_of_inputs(const struct paces *paces, const struct definition *definition)
 {
+    const struct pace *lister = definition_has_each(definition) ? find(paces, definition->each.job) : NULL;
+    if (lister && hides_tasks(lister, definition))
+        print_notice("%s can get no list and will fail, because the runs of %s have several tasks; let a job "
+                     "between them write it",
+                     definition->name, name_short_job(lister->job));
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct definition_input *input = &definition->inputs[i];
         const struct pace *upstream = find(paces, input->job);

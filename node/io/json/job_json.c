@@ -87,6 +87,11 @@ static void describe_definition(struct object out, const struct definition *defi
     object_bool(out, "workers", definition_allows_workers(definition));
     object_count(out, "attached_bytes", definition->files.attached.size_bytes);
     object_text(out, "spread", job_text_spread(definition).text);
+    const struct object each = object_child_if(out, "each", definition_has_each(definition));
+    object_text(each, "job", definition->each.job);
+    object_text(each, "key", definition->each.key);
+    object_bool(each, "raw", definition->each.is_raw);
+    object_count(each, "max", definition_item_count_max(definition));
     const struct object rolling = object_child_if(out, "rolling", spread->kind == SPREAD_ROLLING);
     object_count(rolling, "canary", spread->canary_count);
     object_count_if(rolling, "batch", !spread->batch_percent, MAX_OF(spread->batch_count, 1U));

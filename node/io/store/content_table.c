@@ -261,7 +261,8 @@ int content_table_mend(struct database *database)
                   "UPDATE content SET" SET_UNNEEDED ";"
                   "UPDATE content_use SET (copy, is_complete) ="
                   " (SELECT max(c.row), count(*) FROM content c WHERE c.row = copy AND" IS_COMPLETE "),"
-                  " executor = (SELECT executor FROM item i WHERE files = hash AND i.job = content_use.job);"
+                  " executor = (SELECT executor FROM item i WHERE files = hash AND i.job = content_use.job"
+                  " UNION ALL SELECT executor FROM item i WHERE lists = hash AND i.job = content_use.job);"
                   "DELETE FROM content_share;"
                   "INSERT INTO content_share SELECT account, sum(cost), sum(iif(need, cost, 0)) FROM content"
                   " WHERE cost GROUP BY account");

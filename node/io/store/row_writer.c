@@ -33,7 +33,7 @@ struct item {
     int64_t started_ms; // of a range: that of its first run, plus the greatest further delay of any run
     uint64_t output_bytes;
     struct bytes cause_record;
-    struct content_ref files;
+    struct content_ref files, lists;
 };
 
 static int64_t latest_start_ms(const struct ledger_result *result)
@@ -68,6 +68,7 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
         ret_item->started_ms = latest_start_ms(&row.is.result);
         ret_item->output_bytes = row.is.result.output_bytes;
         ret_item->files = row.is.result.files;
+        ret_item->lists = row.is.result.lists;
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
         ret_item->root = row.is.skip.root;
@@ -106,9 +107,9 @@ static int add_item(struct database *database, const struct decoded_record *reco
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
-        ", node, root, late, output, files, run_version, run_trigger, run_cause) VALUES (?9, ?10, ?11, ?12, "
-        "?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
-        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21, ?22, ?23, ?24)";
+        ", node, root, late, output, files, run_version, run_trigger, run_cause, lists) VALUES (?9, ?10, "
+        "?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
+        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21, ?22, ?23, ?24, ?25)";
     struct item item;
     item_of(record, index, &item);
     const struct ledger_round *round = &item.root.round;
@@ -129,13 +130,17 @@ static int add_item(struct database *database, const struct decoded_record *reco
                    SQL_NUMBER(item.root.time_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes),
                    item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL,
                    round->number ? SQL_NUMBER(round->schedule_version) : SQL_NULL,
-                   round->number ? SQL_NUMBER(round->trigger) : SQL_NULL, SQL_HASH(round->cause)));
+                   round->number ? SQL_NUMBER(round->trigger) : SQL_NULL, SQL_HASH(round->cause),
+                   item.lists.size_bytes ? SQL_ID(item.lists.hash) : SQL_NULL));
     const bool is_new = !outcome && sqlite3_changes(database->connection);
     if (is_new)
         digests_forget(&database->digests, item.series.first.job);
     if (is_new && item.files.size_bytes)
         outcome =
             content_table_add_result(database, item.series.first.job, &item.files, &item.node, item.at_ms);
+    if (!outcome && is_new && item.lists.size_bytes)
+        outcome =
+            content_table_add_result(database, item.series.first.job, &item.lists, &item.node, item.at_ms);
     const bool settles_cause =
         item.has_run ? item.status != LEDGER_OPEN && run_kind_of(&item.series.first) != RUN_CALENDAR
                      : !item.is_provisional;

@@ -90,6 +90,9 @@ static int restore_files(struct database *database, const struct decoded_record 
         if (result->files.size_bytes)
             outcome = content_table_add_result(database, result->occurrence.job, &result->files,
                                                &record->envelope.signer, 0);
+        if (!outcome && result->lists.size_bytes)
+            outcome = content_table_add_result(database, result->occurrence.job, &result->lists,
+                                               &record->envelope.signer, 0);
     }
     return outcome;
 }

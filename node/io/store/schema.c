@@ -208,6 +208,12 @@ static const char *const STEPS[] = {
      "ALTER TABLE item ADD run_trigger INTEGER;"
      "ALTER TABLE item ADD run_cause BLOB;"
      "CREATE INDEX item_round ON item (run_cause, job, last) WHERE run_trigger IS NOT NULL;"),
+    // The lists of a result, which are kept like its collected files.
+    ("ALTER TABLE item ADD lists BLOB;"
+     "CREATE INDEX item_lists ON item (lists, job) WHERE lists IS NOT NULL;"
+     "CREATE TRIGGER lists_gone AFTER DELETE ON item WHEN old.lists IS NOT NULL BEGIN"
+     " UPDATE content_use SET executor = NULL WHERE job = old.job AND hash = old.lists"
+     " AND NOT EXISTS (SELECT 1 FROM item WHERE lists = old.lists AND job = old.job); END;"),
 };
 
 size_t schema_version(void)

@@ -162,7 +162,7 @@ bool check_is_within_rate(const struct check *check, size_t starts_per_hour)
 {
     const struct replay_guard *guard = check->context->replay_guard;
     const int64_t since_ms = check->context->wall_ms - HOUR_MS / definition_rate_parts(&check->definition);
-    return replay_guard_attempt(guard, &check->key) ||
+    return replay_guard_attempt(guard, &check->key) || replay_guard_count_own(guard, &check->key) ||
            replay_guard_count_since(guard, &check->key, since_ms) < rate_part_of(check, starts_per_hour);
 }
 

@@ -101,8 +101,10 @@ int check_run_request(struct check *check)
     if (!check->request)
         return check_need(check, &check->start->cause_record);
     const struct run_request *request = &check->request->request;
-    // A transient job was signed for one run, so only a key that could define it may start it.
-    const char *user = transient_is_job(request->name) ? check->definition.user : request->user;
+    // A transient job was signed for one run, so only a key that could define it may start it. The same
+    // holds for choosing the items of a job with `each`.
+    const bool needs_definer = transient_is_job(request->name) || request->list.content.size_bytes;
+    const char *user = needs_definer ? check->definition.user : request->user;
     struct permission_request permission =
         permission_for_run_request(request->namespace_name, user, request->stamp, request->authority_number);
     permission.record = &check->request->id;

@@ -37,7 +37,9 @@ static void identify_occurrence(struct check *check)
     // The replay guard goes by our own due time, so that one local time cannot start under several names.
     struct ledger_occurrence own = check->occurrence;
     own.due_ms += start->zone_shift_ms;
-    check->key = replay_guard_key_of(&own);
+    check->key = definition_has_each(&check->definition) && !check_is_manual(check)
+                     ? replay_guard_key_of_item(&own)
+                     : replay_guard_key_of(&own);
 }
 
 static void add_optional_text(struct hasher *hasher, const char *text)
@@ -254,7 +256,7 @@ static int verify_task(struct check *check)
 {
     const struct spread *parts = &check->definition.fanout;
     unsigned count = check->start->task.count;
-    if (count != parts->count)
+    if (count != parts->count && !definition_has_each(&check->definition)) // see check_item()
         return check_deny(check, REASON_SHARD_COUNT_MISMATCH, parts->count, count);
     if (parts->kind == SPREAD_ROLLING && !check->start->targeted)
         return check_deny(check, REASON_ROLLOUT_TARGET_MISSING);
@@ -337,7 +339,7 @@ static int rule_due(struct check *check)
                                 check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
     if (!outcome)
-        outcome = verify_payload(check);
+        outcome = definition_has_each(&check->definition) ? check_item(check) : verify_payload(check);
     if (!outcome && definition_find_stream(&check->definition)) {
         const struct hash key =
             line_secrets_key(check->context->line_key, check->occurrence.job, check->definition.incarnation);
@@ -361,7 +363,8 @@ static int verify_attempt(struct check *check)
     unsigned attempt = check->start->attempt;
     const unsigned max = retry_attempts_allowed(&check->definition);
     // The runner cannot verify that attempts were waived, so it bounds its own starts instead.
-    const size_t own_max = (size_t)max * (check_is_manual(check) ? check_task_count(check) : 1);
+    const size_t own_max =
+        (size_t)max * (check_is_manual(check) || check->item ? check_task_count(check) : 1);
     const bool may_waive = replay_guard_count_own(check->context->replay_guard, &check->key) < own_max;
     unsigned last = was_early(check) ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);
     if (attempt > max + (may_waive ? check->start->waived_count : 0U) || attempt > LIMIT_ATTEMPT_MAX)

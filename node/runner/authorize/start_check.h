@@ -88,6 +88,8 @@ struct check {
     const struct proofs_cause *upstream; // upstream results that trigger the run, or NULL
     size_t upstream_count;               // how many of those results were verified
     struct ledger_root upstream_root;    // their root, or the start of their window
+    const char *item;                    // of a job with `each`, verified and in `arena`; otherwise NULL
+    uint64_t list_tag;                   // values_list_tag() of its list
     struct ballot ballot;                // for an at-most-once job, as described by rule 6; otherwise zero
     struct hash receipt;                 // of that ballot, once it has a majority
     const struct proofs_event *event;    // event that triggers the run, or NULL
@@ -191,6 +193,8 @@ int check_task_arguments(struct check *check);
 int check_repeated_files(struct check *check);
 // Adds the job's inputs to the environment in `definition`, or denies the start (runner rule 7).
 int check_inputs(struct check *check);
+// Sets `item` for a job with `each`, or denies the start (runner rule 4). Call after check_due().
+int check_item(struct check *check);
 // Fills in `secrets` and `env_file`, or denies the start (runner rule 7). May also return CHECK_NEED.
 int check_secrets(struct check *check);
 int check_open_secret(struct check *check, const struct definition_secret *secret); // adds it to `secrets`

@@ -25,11 +25,12 @@ struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occu
     if (occurrence->trigger == OCCURRENCE_RUN_REQUEST) {
         hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
         uint16_t number = spread_task_of(&occurrence->target).number;
-        static_assert(SPREAD_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
         // Mix the task number into the key. Task 1 gets the same key as a run without tasks, so that adding
         // shards to a job cannot make an old request run again.
-        if (number)
+        if (number) {
             hash.b[0] ^= (uint8_t)(number - 1);
+            hash.b[1] ^= (uint8_t)((number - 1) / REPLAY_GUARD_TASK_COUNT);
+        }
         key.dating = REPLAY_GUARD_BY_CAUSE;
     } else {
         hash = occurrence_id_of(occurrence).hash;
@@ -41,6 +42,17 @@ struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occu
     hash = hasher_finish(&series);
     memcpy(&key.series, hash.b, sizeof key.series);
     key.series |= 1;
+    return key;
+}
+
+struct replay_guard_key replay_guard_key_of_item(const struct ledger_occurrence *task)
+{
+    const unsigned index = spread_task_of(&task->target).number - 1U;
+    struct ledger_occurrence block = *task;
+    block.target = spread_target(
+        (struct spread_task){(uint16_t)(index / REPLAY_GUARD_TASK_COUNT + 1), LIMIT_ITEM_COUNT_MAX});
+    struct replay_guard_key key = replay_guard_key_of(&block);
+    key.occurrence[0] ^= (uint8_t)index;
     return key;
 }
 

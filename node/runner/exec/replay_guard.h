@@ -91,6 +91,9 @@ struct replay_guard {
 // manual run is identified only by its request's record id and task number, so it runs once per node and
 // task.
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence);
+// The same for a task of a triggered run with `each`. Each REPLAY_GUARD_TASK_COUNT items share an entry,
+// whose series does not depend on the length of the list.
+struct replay_guard_key replay_guard_key_of_item(const struct ledger_occurrence *task);
 // Returns the key of a watermark that is to be restored.
 struct replay_guard_key replay_guard_watermark_of(uint64_t group);
 

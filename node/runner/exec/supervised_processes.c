@@ -109,7 +109,8 @@ static void remove_live(struct processes *processes, struct processes_run *run)
         link = &(*link)->next_by_job;
     *link = run->next_by_job;
     processes->live_count--;
-    close_values_file(run);
+    if (!run->frame.result.lists.size_bytes)
+        close_values_file(run);
     masker_free(run->masker);
     run->masker = NULL;
 }
@@ -262,28 +263,60 @@ static int64_t size_of(int file)
     return fstat(file, &status) == 0 ? (int64_t)status.st_size : -1;
 }
 
+// Reads $KATYDID_OUTPUT, with the secrets masked.
+static void read_output(const struct processes_run *run, struct buffer *out)
+{
+    uint8_t memory[SUPERVISOR_VALUES_SIZE];
+    const struct bytes *reported = run->child->masked_values;
+    const struct bytes masked =
+        reported ? *reported : supervisor_read_values(run->values_file, run->masker, memory);
+    if (masked.size < SUPERVISOR_VALUES_SIZE) {
+        buffer_add(out, masked.data, masked.size);
+        return;
+    }
+    supervisor_read_lists(run->values_file, out);
+    const bool is_masked = reported && run->child->report.phase >= SUPERVISOR_EMPTY && !run->child->is_lost;
+    // A process that is kept running may have shortened the file meanwhile.
+    if (!is_masked && (out->size < SUPERVISOR_VALUES_SIZE || supervisor_may_have_lists(buffer_view(out))))
+        out->size = masker_apply(run->masker, out->data, out->size);
+}
+
+// Fills `run->values` and `lists`. Returns why they are invalid, or an empty reason.
+static struct reason split_output(struct processes_run *run, struct buffer *lists)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    read_output(run, &text);
+    const size_t line = values_split(buffer_view(&text), &run->values, lists);
+    const size_t limit = run->frame.result.list_tag ? LIMIT_ITEM_VALUES_SIZE_MAX : LIMIT_VALUES_SIZE_MAX;
+    if (run->values.size > limit)
+        return reason_make(REASON_VALUES_TOO_LARGE, size_of(run->values_file) - (int64_t)lists->size, limit);
+    if (text.size > LIMIT_LISTS_SIZE_MAX)
+        return reason_make(REASON_LISTS_TOO_LARGE, size_of(run->values_file), LIMIT_LISTS_SIZE_MAX);
+    return line ? reason_make(lists->size ? REASON_LIST_MALFORMED : REASON_VALUES_MALFORMED, line)
+                : (struct reason){0};
+}
+
 // Moves what the command wrote to $KATYDID_OUTPUT into its result. Invalid content is left out, and fails a
 // run that would otherwise have succeeded.
 static void collect_values(struct processes_run *run)
 {
-    uint8_t memory[SUPERVISOR_VALUES_SIZE];
-    const struct bytes masked = run->child->masked_values
-                                    ? *run->child->masked_values
-                                    : supervisor_read_values(run->values_file, run->masker, memory);
-    if (!masked.size)
+    CLEANUP(buffer_deinit) struct buffer lists = {0};
+    const struct reason problem = split_output(run, &lists);
+    if (problem.packed[0]) {
+        buffer_deinit(&run->values);
+        if (run->frame.result.status == LEDGER_OK) {
+            run->frame.result.status = LEDGER_FAILED;
+            reason_copy(run->frame.reason, sizeof run->frame.reason, problem.packed);
+        }
         return;
-    const size_t line = values_find_malformed(masked);
-    if (masked.size <= LIMIT_VALUES_SIZE_MAX && !line) {
-        buffer_add(&run->values, masked.data, masked.size);
-        run->frame.data = buffer_view(&run->values);
-    } else if (run->frame.result.status == LEDGER_OK) {
-        const struct reason reason =
-            masked.size > LIMIT_VALUES_SIZE_MAX
-                ? reason_make(REASON_VALUES_TOO_LARGE, size_of(run->values_file), LIMIT_VALUES_SIZE_MAX)
-                : reason_make(REASON_VALUES_MALFORMED, line);
-        run->frame.result.status = LEDGER_FAILED;
-        reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
     }
+    run->frame.data = buffer_view(&run->values);
+    if (!lists.size)
+        return;
+    close_values_file(run);
+    const int file = file_open_memfd(buffer_view(&lists), false);
+    run->values_file = MAX_OF(file, 0);
+    run->frame.result.lists = content_ref_of(buffer_view(&lists));
 }
 
 // Adds to the reason of a command that ended by itself what the job's options kept it from doing. It may well

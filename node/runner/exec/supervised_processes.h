@@ -84,7 +84,7 @@ struct processes_run {
     // Owned; read ends of the stdout and stderr pipes, or -1 for a run of an earlier runner
     int output, errors;
     struct masker *masker; // owned; for what no supervisor masks; NULL without secrets and after the end
-    int values_file;       // owned; the memfd behind $KATYDID_OUTPUT until the run has ended, otherwise 0
+    int values_file;       // owned; the memfd behind $KATYDID_OUTPUT or, after the end, with the lists; or 0
     struct buffer values;  // owned; what `frame.data` points to
     uint64_t consumed[2];  // bytes consumed from the stdout and stderr pipes
     uint64_t grace_ms;

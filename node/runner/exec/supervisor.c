@@ -205,6 +205,8 @@ static void send_report(struct supervision *self)
     supervisor_wire_report(&wire, &report);
     if (masker) {
         uint8_t memory[SUPERVISOR_VALUES_SIZE];
+        if (report.phase >= SUPERVISOR_EMPTY) // no process writes any more
+            supervisor_mask_lists(self->values, masker);
         const struct bytes values = supervisor_read_values(self->values, masker, memory);
         buffer_add_u8(&message, 1);
         buffer_add(&message, values.data, values.size);

@@ -77,6 +77,35 @@ struct bytes supervisor_read_values(int file, struct masker *masker, uint8_t mem
     return bytes_of(memory, masker_apply(masker, memory, size));
 }
 
+void supervisor_read_lists(int file, struct buffer *out)
+{
+    struct stat status;
+    if (!file || fstat(file, &status) != 0)
+        return;
+    const size_t wanted = (size_t)MIN_OF(status.st_size, (off_t)LIMIT_LISTS_SIZE_MAX) + 1;
+    GROW(out->data, wanted, out->capacity);
+    const ssize_t size = pread(file, out->data, wanted, 0);
+    out->size = size > 0 ? (size_t)size : 0;
+}
+
+bool supervisor_may_have_lists(struct bytes text)
+{
+    return text.size && text.size <= LIMIT_LISTS_SIZE_MAX && memmem(text.data, text.size, "<<", 2);
+}
+
+void supervisor_mask_lists(int file, struct masker *masker)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    supervisor_read_lists(file, &text);
+    if (text.size >= SUPERVISOR_VALUES_SIZE && supervisor_may_have_lists(buffer_view(&text))) {
+        const size_t size = masker_apply(masker, text.data, text.size);
+        const bool is_written = file_write_at(file, text.data, size, 0) == 0;
+        (void)!ftruncate(file, is_written ? (off_t)size : LIMIT_LISTS_SIZE_MAX + 1); // which fails the run
+    }
+    if (text.size)
+        sodium_memzero(text.data, text.size);
+}
+
 void supervisor_mask_names(struct supervisor_report *report, struct masker *masker)
 {
     char *leftover = report->leftover, *program = report->diagnosis.set_id_program;

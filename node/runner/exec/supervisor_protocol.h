@@ -64,8 +64,14 @@ void supervisor_record_survivor(struct supervisor_report *report);
 
 enum { SUPERVISOR_VALUES_SIZE = LIMIT_VALUES_SIZE_MAX + 1 };
 // Reads $KATYDID_OUTPUT from `file` (0 for none) into `memory`, and masks it unless `masker` is NULL. A
-// result that fills `memory` is too large, and is zeroed.
+// result that fills `memory` is zeroed; use supervisor_read_lists() then.
 struct bytes supervisor_read_values(int file, struct masker *masker, uint8_t memory[SUPERVISOR_VALUES_SIZE]);
+// Reads up to LIMIT_LISTS_SIZE_MAX + 1 bytes from the start of `file` into the empty buffer `out`.
+void supervisor_read_lists(int file, struct buffer *out);
+// Returns false if a text that is too large for a report will be refused, and so needs no masking.
+bool supervisor_may_have_lists(struct bytes text);
+// Masks $KATYDID_OUTPUT in place if it is too large for a report.
+void supervisor_mask_lists(int file, struct masker *masker);
 // Masks the names in the report, unless `masker` is NULL. The command can choose the names of its processes,
 // and a secret may be its PATH.
 void supervisor_mask_names(struct supervisor_report *report, struct masker *masker);

@@ -24,12 +24,28 @@ void runner_heartbeat(struct runner *runner)
     child_send(&runner->child, &frame);
 }
 
+// Returns false if the link is too busy, so that the result must wait until it is sent again.
+static bool send_lists(struct runner *runner, const struct processes_run *run)
+{
+    enum { PIECE_SIZE = 64 * 1024 };
+    CLEANUP(buffer_deinit) struct buffer lists = {0};
+    if (runner->child.link.queued_bytes > LINK_QUEUE_SIZE_MAX / 4)
+        return false;
+    supervisor_read_lists(run->values_file, &lists);
+    for (size_t at = 0; at < lists.size; at += PIECE_SIZE) {
+        const struct bytes piece = bytes_of(lists.data + at, MIN_OF(lists.size - at, (size_t)PIECE_SIZE));
+        child_send(&runner->child, &(struct frame){.kind = FRAME_LISTS, .ok = !at, .data = piece});
+    }
+    return true;
+}
+
 void runner_report_result(struct runner *runner, struct processes_run *run)
 {
     if (!processes_has_result(run))
         return;
     run->reported_ms = clock_now_ms();
-    child_send(&runner->child, &run->frame);
+    if (!run->frame.result.lists.size_bytes || send_lists(runner, run))
+        child_send(&runner->child, &run->frame);
 }
 
 static void send_run(struct runner *runner, struct processes_run *run)

@@ -148,7 +148,8 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                .run = check->run,
                                .start = *check->start,
                                .started_ms = wall_ms,
-                               .result.exit_code = -1};
+                               .result.exit_code = -1,
+                               .result.list_tag = check->list_tag};
     if (run.kind == PROCESSES_SERVICE)
         run.frame.record = service_digest(definition);
     run.has_success_codes = definition->success_codes &&

@@ -26,7 +26,7 @@
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
 //
 // A shard (proto/record/spread_settings.h) also gets KATYDID_SHARD, its index from 0, and KATYDID_SHARDS, the
-// shard count. A task of a batch gets KATYDID_BATCH and KATYDID_TASK instead.
+// shard count, and with `each`, KATYDID_ITEM. A task of a batch gets KATYDID_BATCH and KATYDID_TASK instead.
 #include <stdio.h>
 #include <string.h>
 
@@ -250,6 +250,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
         add_task(environment, &check->definition.batch, check->start->task);
     else if (check->start->task.number)
         add_shard(environment, check->start->task);
+    if (check->item)
+        environment_set(environment, "KATYDID_ITEM", check->item);
     if (check->event)
         add_event(environment, check);
     add_event_data(environment, check);

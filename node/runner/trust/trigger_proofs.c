@@ -26,6 +26,8 @@ void proofs_deinit(struct proofs *proofs)
     free(proofs->events);
     free(proofs->causes);
     buffer_deinit(&proofs->payload);
+    for (size_t i = 0; i < PROOFS_LISTS_COUNT; i++)
+        buffer_deinit(&proofs->lists[i].text);
     *proofs = (struct proofs){0};
 }
 
@@ -124,4 +126,19 @@ void proofs_add_payload(struct proofs *proofs, const struct frame *piece)
     proofs->payload_cause = piece->cause;
     if (proofs->payload.size + piece->data.size <= LIMIT_PAYLOAD_SIZE_MAX)
         buffer_add(&proofs->payload, piece->data.data, piece->data.size);
+}
+
+struct bytes proofs_find_lists(struct proofs *proofs, const struct content_ref *ref)
+{
+    for (size_t i = 0; i < PROOFS_LISTS_COUNT; i++)
+        if (content_ref_equal(&proofs->lists[i].ref, ref))
+            return buffer_view(&proofs->lists[i].text);
+    if (!content_ref_matches(ref, buffer_view(&proofs->payload)))
+        return (struct bytes){0};
+    struct proofs_lists *kept = &proofs->lists[proofs->oldest_lists];
+    proofs->oldest_lists = (proofs->oldest_lists + 1) % PROOFS_LISTS_COUNT;
+    buffer_deinit(&kept->text);
+    *kept = (struct proofs_lists){*ref, proofs->payload};
+    proofs->payload = (struct buffer){0};
+    return buffer_view(&kept->text);
 }

@@ -19,6 +19,7 @@ enum {
     // Maximum number of dependency-triggered starts whose upstream results are stored; the oldest is evicted
     // first
     PROOFS_CAUSE_COUNT_MAX = BOUND(256, 2),
+    PROOFS_LISTS_COUNT = BOUND(4, 1), // upstream runs whose lists are kept; the oldest is evicted first
 };
 
 struct proofs_request { // a verified run request
@@ -48,6 +49,7 @@ struct proofs_result {
     // above.
     struct upstream_result upstream;
     struct content_ref files;   // what the run has collected
+    struct content_ref lists;   // that it has written
     bool has_failed_collection; // so `files` lacks some or all of what the command has left
     struct buffer values;       // owned; what the run wrote to $KATYDID_OUTPUT
 };
@@ -67,6 +69,11 @@ struct proofs {
     size_t cause_count, cause_capacity;
     struct buffer payload; // not verified; what FRAME_PAYLOAD has brought since the last START
     struct hash payload_cause;
+    struct proofs_lists {
+        struct content_ref ref;
+        struct buffer text; // owned; verified
+    } lists[PROOFS_LISTS_COUNT];
+    size_t oldest_lists; // index of the next to evict
 };
 
 void proofs_deinit(struct proofs *proofs); // safe on a zeroed struct
@@ -85,5 +92,8 @@ void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t 
 
 struct frame;
 void proofs_add_payload(struct proofs *proofs, const struct frame *piece);
+// Returns the lists that `ref` names, or nothing. If the payload matches `ref`, it is kept for the run's
+// other tasks.
+struct bytes proofs_find_lists(struct proofs *proofs, const struct content_ref *ref);
 
 #endif

@@ -334,6 +334,7 @@ static struct proofs_result result_of(const struct event_row *row)
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
         result.files = row->is.result.files;
+        result.lists = row->is.result.lists;
         result.has_failed_collection = collection_failure_find(row->is.result.reason) != NULL;
         result.definition = row->is.result.definition;
         buffer_add(&result.values, row->is.result.values.data, row->is.result.values.size);

@@ -102,7 +102,7 @@ static void print_added(const struct command_line *line, const struct job_schema
     const char *at = command_line_find(line, "at");
     char fanout[JOB_SPREAD_TEXT_SIZE], catch_up[EXPLAIN_TEXT_SIZE];
     int64_t second;
-    job_spread_explain(&definition->fanout, fanout);
+    job_spread_explain(definition, fanout);
     print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
         print_line("zone  %s (this machine's; use --zone to change it)", definition->zone);

@@ -127,7 +127,7 @@ static json_t *describe_job(const struct job_schema_job *given, const struct pre
     name_join_job(definition->namespace_name, definition->name, job);
     trigger_view_modifiers(definition, modifiers);
     trigger_view_catch_up(definition, preview_period_ms(preview, now_ms), catch_up);
-    job_spread_explain(&definition->fanout, fanout);
+    job_spread_explain(definition, fanout);
     if (definition_chooses_nodes(definition))
         job_text_where(definition, &where);
     for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {

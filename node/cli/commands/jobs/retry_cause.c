@@ -254,6 +254,9 @@ static int pass_result(struct repeat *repeat, const struct upstream_run *upstrea
         buffer_add_format(&text, "  variable  %s\n", repeat->variables[i]);
     if (takes_files)
         buffer_add_format(&text, "  files     %s\n", print_hex(&upstream->files.hash, HASH_SIZE).text);
+    if (repeat->request.list.content.size_bytes)
+        buffer_add_format(&text, "  list      %s\n",
+                          print_hex(&repeat->request.list.content.hash, HASH_SIZE).text);
     origin.id.hash = hash_tagged("katydid-retry-inputs", buffer_view(&text));
     return gate_pass(session->signer.line, &origin, buffer_view(&text));
 }
@@ -265,7 +268,9 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
     const struct result_query query = {upstream->job, upstream->listed_ms, .run = &upstream->run};
     const size_t known_count = repeat->request.variable_count;
     struct event_row row = {0};
-    if (!definition->input_count && !definition->files.takes_upstream)
+    const bool takes_list =
+        definition_has_each(definition) && strcmp(definition->each.job, upstream->job) == 0;
+    if (!definition->input_count && !definition->files.takes_upstream && !takes_list)
         return COMMAND_DONE;
     const struct bytes values = result_fetch(&repeat->session.client, &query, &repeat->arena, &row)
                                     ? row.is.result.values
@@ -282,7 +287,9 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
         repeat->variables[repeat->request.variable_count++] = arena_text_format(
             &repeat->arena, "%s=%.*s", input->variable, (int)value.size, (const char *)value.data);
     }
-    return pass_result(repeat, upstream, &row, repeat->request.variable_count > known_count);
+    if (takes_list)
+        repeat->request.list = values_list_of(values, &row.is.result.lists, definition->each.key);
+    return pass_result(repeat, upstream, &row, takes_list || repeat->request.variable_count > known_count);
 }
 
 static int copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)

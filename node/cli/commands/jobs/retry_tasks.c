@@ -2,11 +2,14 @@
 #include "node/cli/commands/jobs/retry.h"
 
 #include "crdt/hlc_stamp.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
+#include "node/ledger/definition_validator.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
@@ -113,8 +116,40 @@ static void filter_done_nodes(struct repeat *repeat)
     repeat->done_count = task_count;
 }
 
+// Leaves out the items that have succeeded, unless they came from another list.
+static int choose_items(struct repeat *repeat, const struct definition *definition)
+{
+    struct run_request *request = &repeat->request;
+    if (repeat->run->trigger == OCCURRENCE_RUN_REQUEST)
+        return print_failure("no upstream run started that run of %s, so it has no list; retry the run that "
+                             "%s started, or run that job again",
+                             repeat->job, name_short_job(definition->each.job));
+    const struct reason problem = validator_check_list(definition, &request->list);
+    if (problem.packed[0])
+        return print_failure("%s", reason_text(problem.packed).text);
+    bool has_done = false;
+    const size_t size = request->list.count / 8 + 1;
+    uint8_t *done = memset(arena_alloc(&repeat->arena, size, 1), 0, size);
+    for (size_t i = 0; i < repeat->tasks.count; i++) {
+        const struct control_run *task = &repeat->tasks.rows[i];
+        const uint32_t index = task->task_number - 1;
+        if (run_status_of_reply(task) == LEDGER_OK &&
+            task->list_tag == values_list_tag(&request->list, definition->each.key) &&
+            index < request->list.count) {
+            done[index / 8] |= (uint8_t)(1U << index % 8);
+            has_done = true;
+        }
+    }
+    request->done_items = bytes_of(done, size);
+    request->kept_files = repeat->run->task_index; // which also has their values
+    request->keeps_files = has_done && request->kept_files.size_bytes;
+    return sign_check(&repeat->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
+}
+
 int retry_tasks_choose(struct repeat *repeat)
 {
+    if (definition_has_each(&repeat->session.view.signed_.definition))
+        return choose_items(repeat, &repeat->session.view.signed_.definition);
     const bool needs_nodes = repeat->session.view.signed_.definition.fanout.kind == SPREAD_NODES;
     struct run_request *request = &repeat->request;
     if (needs_nodes)

@@ -5,6 +5,7 @@
 #include "node/calendar/calendar_trigger.h"
 #include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
+#include "node/core/event.h"
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
@@ -16,6 +17,8 @@
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
+
+#include <string.h>
 
 static bool find_cause(const struct upstream_trigger *of, const struct completions_view *view,
                        const struct hash *wanted, struct completions_found *ret)
@@ -127,6 +130,20 @@ bool completions_send(struct trigger_sources *sources, const struct job *job, co
         (void)replication_send_needed(sources->ledger, to, &envelope, 1);
     }
     return is_found;
+}
+
+struct event_row completions_find_row(const struct trigger_sources *sources, const struct job *job,
+                                      const struct attempts_key *key, const char *upstream)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    struct completions_found found;
+    for (size_t i = find_upstreams(sources, job, key, &view, &found) ? found.count : 0; i-- > 0;) {
+        const struct completions_item *item = view.items[found.chosen[i]];
+        if (strcmp(item->occurrence.job, upstream) == 0)
+            return (struct event_row){
+                .signer = item->signer, .index = item->index, .envelope = buffer_view(&item->envelope)};
+    }
+    return (struct event_row){0};
 }
 
 void completions_root(const struct trigger_sources *sources, const struct job *job,

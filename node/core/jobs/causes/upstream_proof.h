@@ -9,6 +9,7 @@
 #include "proto/record/ledger_records.h"
 
 struct attempts_key;
+struct event_row;
 struct job;
 struct trigger_sources;
 
@@ -20,6 +21,10 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job,
 // `to` is NULL, only checks that the results are known.
 bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to);
+// Returns the outcome of `upstream` that triggered the occurrence, ready for row_decode(), or a zeroed row.
+// It is valid until the next completions_add().
+struct event_row completions_find_row(const struct trigger_sources *sources, const struct job *job,
+                                      const struct attempts_key *key, const char *upstream);
 // Writes the root that the occurrence inherits from its upstream results, unless they are unknown.
 void completions_root(const struct trigger_sources *sources, const struct job *job,
                       const struct attempts_key *key, struct ledger_root *ret_root);

@@ -7,7 +7,17 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/history_rows.h"
 #include "node/ledger/run_kind.h"
+#include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
+
+#define VALUES_MARK "." // versions before 1.2 refuse this folder
+
+struct task_index { // set the first two members
+    struct contents *contents;
+    const struct job *job;
+    struct buffer data;
+    bool has_files;
+};
 
 static void add_entry(struct task_index *index, const struct content_ref *files, const char *folder,
                       const char *node)
@@ -24,8 +34,8 @@ static void add_entry(struct task_index *index, const struct content_ref *files,
     index->has_files |= files->size_bytes > 0;
 }
 
-void task_index_add(struct task_index *index, const struct node_id *target, const struct node_id *executor,
-                    const struct content_ref *files)
+static void add_task(struct task_index *index, const struct node_id *target, const struct node_id *executor,
+                     const struct content_ref *files, const char *values)
 {
     const struct directory_node *node = directory_find(&index->contents->self->directory, executor);
     char folder[NAME_SIZE];
@@ -35,11 +45,16 @@ void task_index_add(struct task_index *index, const struct node_id *target, cons
         memcpy(folder, node->name, sizeof folder);
     else
         hex_encode(target->b, sizeof(uint64_t), folder);
+    if (values) {
+        add_entry(index, &(struct content_ref){.size_bytes = strlen(values)}, VALUES_MARK, "");
+        buffer_add_text(&index->data, values);
+    }
     add_entry(index, files, folder, node ? node->name : "");
 }
 
-struct content_ref task_index_store(struct task_index *index, const struct attempts_key *run,
-                                    const struct ledger_root *root)
+// Stores and frees the index.
+static struct content_ref store(struct task_index *index, const struct attempts_key *run,
+                                const struct ledger_root *root)
 {
     struct contents *contents = index->contents;
     const struct table_run_request *row = jobs_find_request(contents->jobs, &run->cause);
@@ -69,13 +84,38 @@ struct content_ref task_index_store_run(struct contents *contents, const struct 
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         const struct history_run *attempt = history_deciding_run(task);
         if (attempt)
-            task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
+            add_task(&index, &task->key.target, &attempt->executor, &attempt->files, attempt->values);
     }
-    return task_index_store(&index, &run->key, &run->root);
+    return store(&index, &run->key, &run->root);
+}
+
+struct content_ref task_index_store_row(struct contents *contents, const struct job *job,
+                                        const struct attempts_row *run, struct reason *reason)
+{
+    struct task_index index = {.contents = contents, .job = job};
+    for (const struct attempts_row *task = NULL;
+         (task = attempts_next_task(&job->attempts, &run->key, task));) {
+        const enum ledger_status ok = LEDGER_OK;
+        const struct attempt *success = FIND_BY(task->attempts, task->attempt_count, status, &ok);
+        const struct attempt *attempt = success ? success : attempts_last_ended(task);
+        if (attempt)
+            add_task(&index, &task->key.target, &attempt->executor, &attempt->files, attempt->values);
+        if (attempt && attempt->has_failed_collection && !reason_find(reason->packed, REASON_COLLECT_IN_TASK))
+            reason_append(reason, REASON_CONST(COLLECT_IN_TASK));
+    }
+    return store(&index, &run->key, &run->root);
 }
 
 bool task_index_next(struct reader *entries, struct task_index_entry *ret)
 {
+    struct reader ahead = *entries;
+    const uint64_t size = content_manifest_next(&ahead).size_bytes;
+    ret->values = (struct bytes){0};
+    if (bytes_equal(reader_bytes(&ahead, reader_u8(&ahead)), bytes_of_text(VALUES_MARK)) &&
+        !reader_u8(&ahead) && size <= LIMIT_ITEM_VALUES_SIZE_MAX) {
+        ret->values = reader_bytes(&ahead, (size_t)size);
+        *entries = ahead;
+    }
     ret->files = content_manifest_next(entries);
     return read_name(entries, ret->folder) && read_name(entries, ret->node) &&
            ret->files.size_bytes <= CONTENT_SIZE_MAX;

@@ -6,6 +6,9 @@
 //   index = TASK_INDEX_TAG | entry ...
 //   entry = hash | size u64 | name size u8 | folder | name size u8 | node
 //
+// The values of the task of an item precede its entry: an entry with the folder "." and their size, then the
+// text.
+//
 // A retry that leaves tasks out ends with an entry without a folder. That names the index of the repeated
 // run, or has size 0 if that index is unknown.
 #ifndef NODE_CORE_JOBS_CONTENT_TASK_INDEX_H
@@ -13,9 +16,9 @@
 
 #include "node/core/jobs/content/content.h"
 
-struct attempts_key;
+struct attempts_row;
 struct history_item;
-struct ledger_root;
+struct reason;
 
 enum { TASK_INDEX_TAG = 'T', TASK_INDEX_SIZE_MAX = 16 * 1024 * 1024 }; // no archive begins with the tag
 
@@ -23,20 +26,13 @@ struct task_index_entry {
     struct content_ref files; // may be empty
     char folder[NAME_SIZE];   // the task's number, or the name of its node
     char node[NAME_SIZE];     // to be asked first
+    struct bytes values;      // of the task of an item; points into the index
 };
 
-struct task_index { // set the first two members
-    struct contents *contents;
-    const struct job *job;
-    struct buffer data;
-    bool has_files;
-};
-
-void task_index_add(struct task_index *index, const struct node_id *target, const struct node_id *executor,
-                    const struct content_ref *files);
-// Stores and frees the index. Returns an empty reference if the run has nothing for a downstream job.
-struct content_ref task_index_store(struct task_index *index, const struct attempts_key *run,
-                                    const struct ledger_root *root);
+// Stores the index of a run in the attempt table. Returns an empty reference if the run has nothing for a
+// downstream job. Notes in `reason` if the files of a task are incomplete.
+struct content_ref task_index_store_row(struct contents *contents, const struct job *job,
+                                        const struct attempts_row *run, struct reason *reason);
 // Stores the index of a run from a sorted history, whose tasks follow it.
 struct content_ref task_index_store_run(struct contents *contents, const struct job *job,
                                         const struct history_item *run);

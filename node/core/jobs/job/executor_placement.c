@@ -32,6 +32,9 @@ bool placement_is_done(const struct jobs *jobs, const struct attempts_key *key, 
 {
     const struct table_run_request *row =
         key->trigger == OCCURRENCE_RUN_REQUEST ? jobs_find_request(jobs, &key->cause) : NULL;
+    const size_t index = spread_task_of(id).number - 1U;
+    if (row && index / 8 < row->body.done_items.size)
+        return row->body.done_items.data[index / 8] >> index % 8 & 1;
     return row && (node_id_is_among(id, row->body.done, row->body.done_count) ||
                    (!spread_task_of(id).number && node_filter_has(row->body.done_nodes, id)));
 }
@@ -214,7 +217,8 @@ static void find_tasks(struct choice *choice)
         const struct attempt *ended = attempts_last_ended(task);
         const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
         bool is_running = open && task->skip == LEDGER_OPEN;
-        if (attempts_key_compare(&task->key, key) != 0 && (is_running || ended))
+        // A node that gets through its items faster is given more of them.
+        if ((is_running || (ended && !ended->list_tag)) && attempts_key_compare(&task->key, key) != 0)
             *APPEND(choice->executors, choice->executor_count, choice->executor_capacity) =
                 (is_running ? open : ended)->executor;
     }

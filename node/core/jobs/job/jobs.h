@@ -171,6 +171,7 @@ struct job_spec {
     bool is_at_most_once;
     bool is_service; // `restart: always` (services.h)
     bool takes_upstream_files;
+    bool has_each;
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
     bool is_invalid;        // denied and not compiled (ledger/definition_validator.h)
     bool is_quarantined;    // not compiled or scheduled on this node (state/quarantine.h)

@@ -301,7 +301,8 @@ static bool may_switch(const struct subject *of)
     const struct attempts_key *task = run_target_of(&of->key->target) == RUN_ANY_NODE
                                           ? &attempts_next_task(&of->job->attempts, of->key, NULL)->key
                                           : of->key;
-    return of->current->fanout.count && spread_task_of(&task->target).count == of->current->fanout.count;
+    return of->current->fanout.count && !definition_has_each(of->current) &&
+           spread_task_of(&task->target).count == of->current->fanout.count;
 }
 
 bool run_version_init(struct run_version *version, const struct jobs *jobs, const struct job *job,

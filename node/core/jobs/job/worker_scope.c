@@ -104,14 +104,20 @@ bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_
     return true;
 }
 
+static bool takes_content(const struct definition *taker, const char *job)
+{
+    return upstream_gives_files(taker, job) ||
+           (definition_has_each(taker) && strcmp(taker->each.job, job) == 0);
+}
+
 bool worker_only_takes_files(const struct jobs *jobs, const struct node_id *node, const char *job)
 {
     if (worker_may_speak(jobs, node, MESSAGE_CHUNK_WANT, job))
         return false;
     for (size_t i = 0; i < jobs->count; i++) {
         const struct job *taker = jobs->items[i];
-        if (taker->spec.takes_upstream_files && taker->row && !taker->spec.is_denied &&
-            upstream_gives_files(jobs_definition(jobs, taker), job) &&
+        if ((taker->spec.takes_upstream_files || taker->spec.has_each) && taker->row &&
+            !taker->spec.is_denied && takes_content(jobs_definition(jobs, taker), job) &&
             worker_may_speak(jobs, node, MESSAGE_CHUNK_WANT, taker->name))
             return true;
     }

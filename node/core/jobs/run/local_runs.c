@@ -31,6 +31,7 @@ void runs_deinit(struct runs *runs)
         free(runs->finished[i]);
     free(runs->items);
     free(runs->finished);
+    buffer_deinit(&runs->lists);
     *runs = (struct runs){0};
 }
 
@@ -234,4 +235,12 @@ void runs_stop_service(struct runs *runs, struct run *run, const char *reason)
         return;
     run->stop_reason = reason;
     runs_signal(runs, run, FRAME_TERM);
+}
+
+void runs_record_end(struct run *run, const struct frame *frame)
+{
+    run->ended = *frame;
+    run->ended.data = (struct bytes){0};
+    buffer_add(&run->values, frame->data.data, frame->data.size);
+    attempt_move(&run->progress, ATTEMPT_ENDED);
 }

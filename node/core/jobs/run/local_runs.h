@@ -33,6 +33,7 @@ struct run_name { // identifies a run in messages about waiting in the queue
 };
 
 struct run_payload { // see scheduler/payload_wait.h
+    bool is_list;    // it is the upstream lists of a job with `each`
     enum {
         RUN_PAYLOAD_NONE,
         RUN_PAYLOAD_LOADING,
@@ -111,11 +112,14 @@ struct runs {
     uint64_t batch_ms;
     struct timeout batch_timer; // ends a step at that time if results are waiting
     struct coalesce held;
+    struct buffer lists;        // owned; what FRAME_LISTS has brought for the next FRAME_ENDED
     struct run_name last_freed; // the last run that freed a slot by ending or being frozen
     struct disk_read log_read;  // leads to log_resume_row() and log_resume_done()
 };
 
 void runs_deinit(struct runs *runs);
+// Keeps the ENDED or DENIED frame, and moves the run to ATTEMPT_ENDED.
+void runs_record_end(struct run *run, const struct frame *frame);
 // Terminates a service, unless that is under way. `reason` is static, and goes into its result.
 void runs_stop_service(struct runs *runs, struct run *run, const char *reason);
 // Returns the run, or NULL if it is not active on this node

@@ -178,6 +178,15 @@ static bool was_resumed(const struct api *api, const struct history_item *fanout
     return false;
 }
 
+// Returns the task index of the last round, which need not decide the outcome, as when it was cancelled.
+static struct content_ref last_index(const struct history_item *fanout, const struct history_run *last)
+{
+    for (size_t i = 0; fanout->later_round && i < fanout->other_count; i++)
+        if (fanout->others[i].files.size_bytes && fanout->others[i].ended_ms > last->ended_ms)
+            last = &fanout->others[i];
+    return last->files;
+}
+
 // Completes the history row of a run that consists of several tasks. The row shows no node, the start time of
 // the earliest task and the total output size of all tasks.
 static void fill_fanout_row(const struct api *api, const struct history_item *fanout,
@@ -308,8 +317,9 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     row.exit_code = run->exit_code;
     row.signal = run->signal;
     row.output_bytes = run->output_bytes;
-    *(due->task_count ? &row.task_index : &row.files) = run->files;
+    *(due->task_count ? &row.task_index : &row.files) = due->task_count ? last_index(due, run) : run->files;
     row.usage = run->usage;
+    row.list_tag = run->list_tag;
     const struct run_task task = tally_task(api->ingest, due);
     row.is_retrying = task.is_retrying && !due->task_count;
     // That reason would hide that a lost attempt has done part of the work.
@@ -358,8 +368,10 @@ static void name_task(const struct api *api, const struct history_item *due, cha
     text[0] = 0;
     if (place.number)
         snprintf(text, TASK_TEXT_SIZE, "%s %u/%u",
-                 definition && definition->fanout.kind == SPREAD_SHARDS ? "shard" : "task", place.number,
-                 place.count);
+                 definition && definition_has_each(definition)            ? "item"
+                 : definition && definition->fanout.kind == SPREAD_SHARDS ? "shard"
+                                                                          : "task",
+                 place.number, place.count);
     else if (due->is_task)
         snprintf(text, TASK_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
 }

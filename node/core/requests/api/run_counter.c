@@ -92,7 +92,9 @@ static uint32_t page_run_count(struct api *api, const struct job *job)
     if (!has_tasks(job))
         return PAGE_RUN_COUNT;
     const size_t task_count =
-        MAX_OF(owner_view_get(api->jobs)->count, (size_t)jobs_definition(api->jobs, job)->fanout.count);
+        job->spec.has_each
+            ? definition_item_count_max(jobs_definition(api->jobs, job))
+            : MAX_OF(owner_view_get(api->jobs)->count, (size_t)jobs_definition(api->jobs, job)->fanout.count);
     return PAGE_RUN_COUNT_MIN + (uint32_t)MIN_OF(PAGE_TASK_COUNT / (task_count + 1), (size_t)PAGE_RUN_COUNT);
 }
 

@@ -358,6 +358,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, spec).is_service = definition_is_service(definition);
     OWN(job, spec).is_ensured = definition_is_ensured(definition);
     OWN(job, spec).takes_upstream_files = definition->files.takes_upstream;
+    OWN(job, spec).has_each = definition_has_each(definition);
     OWN(job, spec).zone_tag = jobs_zone_tag(definition);
     OWN(job, spec).max_clock_error_ms = definition->max_clock_error_ms;
     OWN(job, spec).expect_within_ms = definition->expect_within_ms;

@@ -31,6 +31,7 @@
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/retry_backoff.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
@@ -165,6 +166,8 @@ static size_t quota_for_tasks(const struct ingest *ingest, const struct job *job
                               const struct node_id *signer)
 {
     enum { ROLLOUT_COUNT = 4096, NODE_COUNT = 8 };
+    if (job->spec.has_each && job->row)
+        return (size_t)LIMIT_ITEM_COUNT_MAX * (1 + retry_attempts_max(jobs_definition(ingest->jobs, job)));
     if (job->spec.fanout_kind != SPREAD_ROLLING)
         return job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
     return ROLLOUT_COUNT +
@@ -542,7 +545,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         jobs_wake(ingest->jobs, named);
     if (is_member)
         run_record_on_row(ingest->jobs, row);
-    if (named && row->kind == EVENT_ROW_RESULT && row->is.result.files.size_bytes)
+    if (named && row->kind == EVENT_ROW_RESULT &&
+        (row->is.result.files.size_bytes || row->is.result.lists.size_bytes))
         keeper_add(&ingest->ledger->contents, bytes_of_text(named->name));
     else if (named && row->kind == EVENT_ROW_RESULT)
         keeper_review(&ingest->ledger->contents, named->name);

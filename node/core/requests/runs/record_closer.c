@@ -428,8 +428,8 @@ static const struct history_run *find_outdated(const struct history_item *run)
         return NULL;
     const int64_t total = reason_number(closed->reason, "total");
     int64_t ok_count = 0;
-    for (size_t i = 1; i <= run->task_count; i++)
-        ok_count += history_status(&run[i]) == LEDGER_OK;
+    for (size_t i = 1; i <= run->task_count && history_status(&run[i]) == LEDGER_OK; i++)
+        ok_count += history_deciding_run(&run[i])->list_tag == history_deciding_run(&run[1])->list_tag;
     return ok_count == (int64_t)run->task_count && ok_count >= total && total > 0 ? closed : NULL;
 }
 

@@ -17,6 +17,7 @@
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
+#include "node/core/scheduling/scheduler/item_lists.h"
 #include "node/core/scheduling/scheduler/roll_call.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/occurrence_id.h"
@@ -85,10 +86,12 @@ struct fanout {
     struct attempts_key key;
     const struct definition *version; // the definition that the run follows, or NULL if it cannot continue
     struct spread parts;
+    bool has_items; // that version has `each`
     struct rollout rollout;
     struct task_item *rest; // owned
     size_t rest_count, rest_capacity;
-    uint32_t count; // total number of tasks
+    uint32_t count;      // total number of tasks
+    uint32_t free_count; // numbered tasks that may be claimed now
 };
 
 static const struct attempts_row *row_of(const struct fanout *fanout)
@@ -164,6 +167,21 @@ static void list_nodes(struct fanout *fanout)
         qsort(fanout->rest, fanout->rest_count, sizeof *fanout->rest, by_start_order);
 }
 
+// Lists the numbered tasks still to start. While some are open, it stops at those that can be claimed now.
+static void list_numbers(struct fanout *fanout)
+{
+    const struct attempt_table *table = &fanout->job->attempts;
+    const size_t limit = fanout->rollout.tasks.open_count ? fanout->free_count : SIZE_MAX;
+    const struct attempts_row *known = attempts_next_task(table, &fanout->key, NULL);
+    for (uint16_t i = 1; i <= fanout->parts.count && fanout->rest_count < limit; i++) {
+        const struct node_id target = spread_target((struct spread_task){i, (uint16_t)fanout->parts.count});
+        if (fanout->has_items && known && node_id_equal(&known->key.target, &target)) // saves a search
+            known = attempts_next_task(table, &fanout->key, known);
+        else
+            add_if_new(fanout, (struct task_item){.target = target, .name = ""});
+    }
+}
+
 static void list_remaining(struct fanout *fanout)
 {
     fanout->count = fanout->rollout.tasks.count;
@@ -173,10 +191,8 @@ static void list_remaining(struct fanout *fanout)
     }
     if (fanout->parts.kind == SPREAD_ROLLING)
         list_nodes(fanout);
-    for (uint32_t i = 1; i <= fanout->parts.count; i++) {
-        const struct spread_task place = {.number = (uint16_t)i, .count = (uint16_t)fanout->parts.count};
-        add_if_new(fanout, (struct task_item){.target = spread_target(place), .name = ""});
-    }
+    else
+        list_numbers(fanout);
 }
 
 static void claim_tasks(struct fanout *fanout, size_t count)
@@ -196,12 +212,13 @@ static void claim_tasks(struct fanout *fanout, size_t count)
     }
 }
 
-static void advance_rollouts(void *context, struct timeout *timer)
+static void advance_all(void *context, struct timeout *timer)
 {
     struct schedule *schedule = context;
     (void)timer;
     JOBS_FOR_EACH (i, schedule->jobs)
-        if (schedule->jobs->items[i]->spec.fanout_kind == SPREAD_ROLLING)
+        if (schedule->jobs->items[i]->spec.fanout_kind == SPREAD_ROLLING ||
+            schedule->jobs->items[i]->spec.has_each)
             fanout_advance(schedule, schedule->jobs->items[i]);
 }
 
@@ -210,7 +227,7 @@ void fanout_on_result(struct schedule *schedule, const struct job *job, const st
     struct self *self = schedule->self;
     if (job->has_open_fanout && timer_expiry_ms(&self->timers, &schedule->roll_call_timer) > self->now_ms &&
         !rollout_awaits_others(&job->attempts, jobs_definition(schedule->jobs, job), ended))
-        timer_start(&self->timers, &schedule->roll_call_timer, self->now_ms, advance_rollouts, schedule);
+        timer_start(&self->timers, &schedule->roll_call_timer, self->now_ms, advance_all, schedule);
 }
 
 // Claims a rollout's next `count` tasks, except those of nodes that are offline or miss the roll call.
@@ -223,7 +240,7 @@ static void claim_batch(struct fanout *fanout, size_t count)
         roll_call_add(&call, schedule->net, &fanout->rest[called++].target);
     const uint64_t next_ms = roll_call_next_ms(&call, schedule->self->now_ms);
     if (next_ms) {
-        timer_start(&schedule->self->timers, &schedule->roll_call_timer, next_ms, advance_rollouts, schedule);
+        timer_start(&schedule->self->timers, &schedule->roll_call_timer, next_ms, advance_all, schedule);
         return;
     }
     for (size_t i = 0; i < called; i++)
@@ -246,26 +263,10 @@ static struct run_outcome final_state(const struct fanout *fanout, enum ledger_s
 static struct reason explain_counts(const struct fanout *fanout)
 {
     const struct run_outcome run = final_state(fanout, LEDGER_SKIPPED);
-    return run_outcome_explain(&run, fanout->parts.kind == SPREAD_SHARDS                        ? "shards"
+    return run_outcome_explain(&run, fanout->has_items                                          ? "items"
+                                     : fanout->parts.kind == SPREAD_SHARDS                      ? "shards"
                                      : fanout->parts.kind && fanout->parts.kind != SPREAD_TASKS ? "nodes"
                                                                                                 : "tasks");
-}
-
-// Notes in `reason` if the files of a task are incomplete.
-static struct content_ref store_index(const struct fanout *fanout, struct reason *reason)
-{
-    struct task_index index = {.contents = &fanout->schedule->ledger->contents, .job = fanout->job};
-    for (const struct attempts_row *task = NULL;
-         (task = attempts_next_task(&fanout->job->attempts, &fanout->key, task));) {
-        const enum ledger_status ok = LEDGER_OK;
-        const struct attempt *success = FIND_BY(task->attempts, task->attempt_count, status, &ok);
-        const struct attempt *attempt = success ? success : attempts_last_ended(task);
-        if (attempt)
-            task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
-        if (attempt && attempt->has_failed_collection && !reason_find(reason->packed, REASON_COLLECT_IN_TASK))
-            reason_append(reason, REASON_CONST(COLLECT_IN_TASK));
-    }
-    return task_index_store(&index, &fanout->key, &row_of(fanout)->root);
 }
 
 static void write_result(struct fanout *fanout, enum ledger_status status, const char *reason)
@@ -274,7 +275,8 @@ static void write_result(struct fanout *fanout, enum ledger_status status, const
     reason_append(&noted, reason);
     const struct ledger_result result = {.status = status,
                                          .reason = noted.packed,
-                                         .files = store_index(fanout, &noted),
+                                         .files = task_index_store_row(&fanout->schedule->ledger->contents,
+                                                                       fanout->job, row_of(fanout), &noted),
                                          .started_ms = fanout->rollout.started_ms,
                                          .ended_ms = fanout->rollout.claimed_ms};
     schedule_close_attempt(fanout->schedule, fanout->job, attempts_find(&fanout->job->attempts, &fanout->key),
@@ -285,7 +287,10 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
 {
     struct reason reason = explain_counts(fanout);
     reason_append(&reason, note);
-    write_result(fanout, status, reason.packed);
+    if (status == LEDGER_OK && lists_are_mixed(fanout->job, &fanout->key))
+        write_result(fanout, LEDGER_FAILED, REASON_CONST(LIST_CHANGED));
+    else
+        write_result(fanout, status, reason.packed);
 }
 
 // Returns the status of the fan-out run as a whole, derived from those of its tasks. `unrun` is the status to
@@ -553,11 +558,13 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
     if (fanout->job->spec.fanout_kind == SPREAD_TASKS)
         task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start ? deadline_ms(fanout) : 0);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
-        claim_tasks(fanout, fanout->rest_count);
+        claim_tasks(fanout, MIN_OF(fanout->rest_count, (size_t)fanout->free_count));
     else if (fanout->rollout.tasks.open_count && !(has_more && can_spare_open_tasks(fanout)))
         return;
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
+    else if (fanout->has_items && !fanout->count)
+        end_fanout(fanout, LEDGER_OK, "");
     else if (!has_more)
         end_fanout(fanout, status_of(fanout, LEDGER_MISSED), has_rest || !fanout->count ? why.packed : "");
     else if (!is_stopped(fanout) && !fanout->job->suspension)
@@ -589,7 +596,8 @@ static struct spread parts_of(const struct fanout *fanout, const struct definiti
     const struct attempts_row *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);
     const uint32_t count = task ? spread_task_of(&task->key.target).count : 0;
     if (fanout->version && fanout->version->fanout.kind != SPREAD_ROLLING)
-        return fanout->version->fanout;
+        return fanout->has_items ? (struct spread){.kind = SPREAD_SHARDS, .count = count}
+                                 : fanout->version->fanout;
     return !count && current->fanout.kind == SPREAD_ROLLING ? current->fanout
                                                             : (struct spread){.count = count};
 }
@@ -602,6 +610,21 @@ static bool was_rolling(const struct fanout *fanout)
     return task && !jobs_is_task(fanout->job, &task->key.target);
 }
 
+// Takes the number of tasks from the run's list. Returns false if the run waits for that, or has failed.
+static bool count_items(struct fanout *fanout)
+{
+    enum { UPSTREAM_WAIT_MS = 60 * 1000 }; // a new owner may get the upstream result after the claim
+    const struct lists_source source = lists_find(fanout->schedule, fanout->job, &fanout->key);
+    const int64_t waited_ms =
+        fanout->schedule->self->wall_ms - open_of(fanout->job, &fanout->key)->claimed_ms;
+    if (!source.is_known && run_kind_of_key(&fanout->key) == RUN_EVENT && waited_ms < UPSTREAM_WAIT_MS)
+        return false;
+    if (source.problem.packed[0])
+        write_result(fanout, LEDGER_FAILED, source.problem.packed);
+    fanout->parts.count = source.list.count;
+    return !source.problem.packed[0];
+}
+
 static void advance(struct schedule *schedule, struct job *job, struct attempts_key key)
 {
     const struct definition *current = jobs_definition(schedule->jobs, job);
@@ -612,7 +635,10 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     choose_version(&fanout);
     if (run_version_init(&version, schedule->jobs, job, &key, 1) && version.definition->fanout.kind)
         fanout.version = version.definition;
+    fanout.has_items = fanout.version && definition_has_each(fanout.version);
     fanout.parts = parts_of(&fanout, current);
+    fanout.free_count =
+        SPREAD_COUNT_MAX - MIN_OF(fanout.rollout.tasks.open_count, (uint32_t)SPREAD_COUNT_MAX);
     bool is_cancelled = open_of(job, &key)->is_cancelled ||
                         ((fanout.rollout.started_ms || fanout.parts.kind == SPREAD_TASKS) &&
                          recovery_is_cancelled(schedule, job, row_of(&fanout), fanout.rollout.started_ms));
@@ -620,6 +646,8 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
         cancel_tasks(&fanout);
     if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING &&
         !awaits_only_reboots(&fanout, current))
+        return;
+    if (fanout.has_items && !fanout.parts.count && !is_cancelled && !count_items(&fanout))
         return;
     if (!fanout.rollout.tasks.count && !is_cancelled && !find_stop_reason(&fanout).packed[0] &&
         !table_shares_admit_tasks(&schedule->self->table.shares, &schedule->self->authority,
@@ -666,8 +694,7 @@ void fanout_abandon(struct schedule *schedule, struct job *job, const char *reas
             if (run_status_so_far(task) == LEDGER_MISSED) // a deletion does not excuse it
                 result.status = LEDGER_MISSED;
         if (job->row)
-            result.files =
-                store_index(&(struct fanout){.schedule = schedule, .job = job, .key = due->key}, &edited);
+            result.files = task_index_store_row(&schedule->ledger->contents, job, due, &edited);
         schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &result);
     }
 }

@@ -8,7 +8,7 @@
 // that result. If a lost task succeeds later, runs/record_closer.c corrects that result to ok.
 //
 // All tasks follow one version of the job (job/run_version.h). The tasks of a batch are claimed one by one
-// (task_backlog.h).
+// (task_backlog.h), and those of a job with `each` up to SPREAD_COUNT_MAX at a time (item_lists.h).
 //
 // A new owner that finds tasks claims the fan-out run again and continues it, however late.
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_FANOUT_H
@@ -31,8 +31,8 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
 void fanout_advance(struct schedule *schedule, struct job *job);
-// Has a rollout advanced at the end of the step if `ended` was its last open task. A step may bring thousands
-// of results.
+// Has a rollout advanced at the end of the step if `ended` was its last open task, and a run with `each` in
+// any case. A step may bring thousands of results.
 void fanout_on_result(struct schedule *schedule, const struct job *job, const struct attempts_key *ended);
 // Records all of the job's fan-out runs that are in progress as skipped with `reason` if the job was deleted,
 // and as missed if it was edited.

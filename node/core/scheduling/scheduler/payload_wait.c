@@ -5,6 +5,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/scheduler/item_lists.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/cause_data.h"
 #include "proto/reason/reason.h"
@@ -44,6 +45,21 @@ static void load(struct schedule *schedule, struct run *run)
                      on_loaded, schedule->runs);
 }
 
+// The runner keeps lists for the other tasks of the run, so they are loaded only when it asks.
+static void load_lists(struct schedule *schedule, const struct job *job, struct run *run)
+{
+    const struct lists_source source = lists_find(schedule, job, &run->key);
+    const struct content_request request = {.job = source.job,
+                                            .ref = source.list.content,
+                                            .hint = source.node,
+                                            .whole = source.list.content.hash};
+    run->payload.is_list = source.job[0] != 0;
+    if (!request.ref.size_bytes)
+        return;
+    run->payload.state = RUN_PAYLOAD_LOADING;
+    run->payload.transfer = content_load(&schedule->ledger->contents, &request, on_loaded, schedule->runs);
+}
+
 static bool is_runner_behind(const struct runs *runs)
 {
     size_t size = 0;
@@ -81,6 +97,8 @@ bool payload_wait_on_refusal(struct schedule *schedule, struct job *job, struct 
 {
     if (run->payload.state == RUN_PAYLOAD_NONE) // the record may have come after the START
         load(schedule, run);
+    if (run->payload.state == RUN_PAYLOAD_NONE)
+        load_lists(schedule, job, run);
     if (run->payload.state == RUN_PAYLOAD_LOADED && !is_runner_behind(schedule->runs))
         runs_check_now(schedule->runs, run);
     if (!is_out_of_reach(run) || !owner_state_may_start(job))
@@ -94,8 +112,10 @@ bool payload_wait_on_refusal(struct schedule *schedule, struct job *job, struct 
 const char *payload_wait_find_failure(const struct schedule *schedule, const struct run *run)
 {
     if (run->payload.state == RUN_PAYLOAD_MISSING)
-        return REASON_CONST(PAYLOAD_MISSING);
+        return run->payload.is_list ? REASON_CONST(LIST_UNAVAILABLE) : REASON_CONST(PAYLOAD_MISSING);
     const bool has_waited = run->progress.hold == ATTEMPT_HOLD_PAYLOAD &&
                             schedule->self->now_ms - run->progress.held_ms >= WAIT_MS_MAX;
-    return has_waited && is_out_of_reach(run) ? REASON_CONST(PAYLOAD_UNREACHABLE) : NULL;
+    if (!has_waited || !is_out_of_reach(run))
+        return NULL;
+    return run->payload.is_list ? REASON_CONST(LIST_UNAVAILABLE) : REASON_CONST(PAYLOAD_UNREACHABLE);
 }

@@ -1,4 +1,4 @@
-// payload_wait.h - brings the payload of a run's event or request to the runner.
+// payload_wait.h - brings the payload of a run's event or request, or its upstream lists, to the runner.
 //
 // Loading begins with the first START. The runner uses that one to ask for the signed record, and refuses it
 // for now. The run keeps its slot, and START is repeated behind the payload. If the payload may be on a node

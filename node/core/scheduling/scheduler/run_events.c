@@ -22,6 +22,7 @@
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/exit_policy.h"
 #include "node/core/scheduling/scheduler/files_wait.h"
+#include "node/core/scheduling/scheduler/item_lists.h"
 #include "node/core/scheduling/scheduler/launch_request.h"
 #include "node/core/scheduling/scheduler/live_run_reports.h"
 #include "node/core/scheduling/scheduler/obstacle_wait.h"
@@ -187,6 +188,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
     result.signal = ended->result.signal;
     result.values = buffer_view(&values);
     result.files = ended->result.files;
+    result.lists = ended->result.lists;
+    result.list_tag = ended->result.list_tag;
     if (status != LEDGER_OK || shows_data(run, buffer_view(&cause_record)))
         result.cause_record = buffer_view(&cause_record);
     result.output_bytes = run->log.offset;
@@ -336,14 +339,6 @@ static bool renew_start(const struct schedule *schedule, struct run *run)
            run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
 }
 
-static void record_end(struct run *run, const struct frame *frame)
-{
-    run->ended = *frame;
-    run->ended.data = (struct bytes){0};
-    buffer_add(&run->values, frame->data.data, frame->data.size);
-    attempt_move(&run->progress, ATTEMPT_ENDED);
-}
-
 // Handles the runner's report that a run's start condition is false or still being evaluated, or that it
 // has an obstacle. If the condition is false, the attempt goes back to waiting or is skipped. A run whose job
 // was deleted or changed owner is left to check_start().
@@ -377,7 +372,7 @@ static void handle_missing_payload(struct schedule *schedule, struct run *run, c
     if (run->is_cancelled || !job || !job->row)
         return;
     if (failure) {
-        record_end(run, frame);
+        runs_record_end(run, frame);
         reason_copy(run->ended.reason, sizeof run->ended.reason, failure);
         finish_if_over(schedule, run);
     } else if (payload_wait_on_refusal(schedule, job, run)) {
@@ -423,7 +418,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     if (job)
         event_log_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->denied.rule,
                       frame->reason);
-    record_end(run, frame);
+    runs_record_end(run, frame);
     finish_if_over(schedule, run);
 }
 
@@ -470,7 +465,8 @@ static void handle_ended(struct schedule *schedule, struct run *run, const struc
         record_start(schedule, run, frame->started_ms);
     // If the run was never reported as started, its command never ran and there is no output to wait for.
     run->output_ended |= attempt_is_starting(&run->progress);
-    record_end(run, frame);
+    runs_record_end(run, frame);
+    lists_store(schedule, job_of(schedule, run), &run->ended);
     finish_if_over(schedule, run);
 }
 
@@ -491,6 +487,10 @@ static struct run *find_denied(const struct runs *runs, const struct frame_start
 
 void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
+    if (frame->kind == FRAME_LISTS) {
+        lists_on_piece(schedule, frame);
+        return;
+    }
     struct run *run = runs_find(schedule->runs, &frame->run);
     if (!run && frame->kind == FRAME_DENIED)
         run = find_denied(schedule->runs, &frame->start);
@@ -593,7 +593,7 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
                         .result.status = is_deleted ? LEDGER_CANCELLED : LEDGER_SKIPPED,
                         .result.exit_code = -1};
     reason_copy(end.reason, sizeof end.reason, reason);
-    record_end(run, &end);
+    runs_record_end(run, &end);
 }
 
 // Advances a start that needs votes. Once binding votes were requested, no other node can start the run, so

@@ -469,7 +469,7 @@ static void wake(struct schedule *schedule, struct job *job, const struct attemp
             claim_trigger(schedule, job, &job->triggers[i]);
         vote_wait_for_causes(schedule, job);
         admit_pending(schedule, job);
-        if (!ended || job->spec.fanout_kind != SPREAD_ROLLING)
+        if (!ended || !(job->spec.fanout_kind == SPREAD_ROLLING || job->spec.has_each))
             fanout_advance(schedule, job);
         else
             fanout_on_result(schedule, job, ended);

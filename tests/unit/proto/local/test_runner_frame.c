@@ -123,7 +123,7 @@ static void truncated_or_padded_frame_is_malformed(void **state)
                           kind == FRAME_ENDED_ACK || kind == FRAME_BALLOT || kind == FRAME_VOTES ||
                           kind == FRAME_PAYLOAD || kind == FRAME_FILES_CLIENT || kind == FRAME_FILE_CANCEL ||
                           kind == FRAME_STREAM || kind == FRAME_LINE || kind == FRAME_LINE_PART ||
-                          kind == FRAME_WEBHOOK_SECRET || kind == FRAME_ADDRESSES;
+                          kind == FRAME_WEBHOOK_SECRET || kind == FRAME_ADDRESSES || kind == FRAME_LISTS;
         size_t fixed = open_ended ? out.size - frame.data.size : out.size;
         for (size_t size = 0; size < fixed; size++)
             assert_int_equal(frame_decode(bytes_of(out.data, size), &decoded), FRAME_MALFORMED);
@@ -182,7 +182,7 @@ static void task_number_round_trips_and_is_range_checked(void **state)
     buffer_deinit(&out);
     frame.start.task = (struct spread_task){3, 2};
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
-    frame.start.task = (struct spread_task){3, SPREAD_COUNT_MAX + 1};
+    frame.start.task = (struct spread_task){3, LIMIT_ITEM_COUNT_MAX + 1};
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
 }
 

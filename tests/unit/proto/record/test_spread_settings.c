@@ -1,4 +1,5 @@
 // test_spread_settings.c - tests the encoding of task numbers as node ids, and validation of fan-out options.
+#include "proto/base/limits.h"
 #include "proto/record/spread_settings.h"
 
 #include <setjmp.h>
@@ -25,7 +26,7 @@ static void invalid_target_has_no_task_number(void **state)
 {
     (void)state;
     struct node_id targets[] = {spread_target((struct spread_task){3, 2}),
-                                spread_target((struct spread_task){1, SPREAD_COUNT_MAX + 1}),
+                                spread_target((struct spread_task){1, LIMIT_ITEM_COUNT_MAX + 1}),
                                 spread_target((struct spread_task){0, 2}),
                                 spread_target((struct spread_task){1, 2})};
     targets[3].b[0] = 1;
