@@ -155,6 +155,39 @@ static void result_of_a_single_shard_is_rejected(void **state)
     assert_needed(runner, &start);
 }
 
+static void item_must_come_from_the_signed_list(void **state)
+{
+    struct support_runner *runner = *state;
+    (void)support_attack_define_plain(runner, "up");
+    struct definition definition = support_runner_definition(runner, "down", "true");
+    definition.triggers = &(struct definition_trigger){.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    definition.fanout = (struct spread){.kind = SPREAD_SHARDS, .count = SPREAD_COUNT_MAX};
+    definition.each = (struct definition_each){.job = UP[0], .key = "k", .count_max = 2};
+    struct frame_start start = support_attack_define(runner, &definition);
+    struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    const struct bytes lists = bytes_of_text("k<<E\na\nb\nE\n"), forged = bytes_of_text("k<<E\nx\nb\nE\n");
+    result.lists = content_ref_of(lists);
+    result.values = bytes_of_text("k=3");
+    start.due_ms = 0;
+    start.cause = FRAME_UPSTREAM;
+    start.cause_record = occurrence_of(&result);
+    start.task = (struct spread_task){1, 3};
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "the limit is 2");
+    result.values = bytes_of_text("k=2");
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "different lists");
+    start.task.count = 2;
+    support_runner_send(runner, &(struct frame){.kind = FRAME_PAYLOAD, .ok = true, .data = forged});
+    support_attack_denied(runner, &start, 4, "different lists");
+    support_runner_send(runner, &(struct frame){.kind = FRAME_PAYLOAD, .ok = true, .data = lists});
+    support_attack_started(runner, &start);
+    start.task.number = 2;
+    support_attack_started(runner, &start);
+    start.generation++;
+    support_attack_denied(runner, &start, 5, "already");
+}
+
 static void result_not_signed_by_a_node_is_rejected(void **state)
 {
     struct support_runner *runner = *state;
@@ -497,6 +530,7 @@ int main(int argc, char **argv)
         TEST(result_of_wrong_job_or_outcome_is_denied),
         TEST(cause_not_matching_the_result_is_denied),
         TEST(result_of_a_single_shard_is_rejected),
+        TEST(item_must_come_from_the_signed_list),
         TEST(result_not_signed_by_a_node_is_rejected),
         TEST(result_older_than_the_schedule_is_denied),
         TEST(task_of_one_node_starts_no_single_job),
