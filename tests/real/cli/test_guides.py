@@ -12,7 +12,7 @@ import needs
 from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
-          "secrets", "streams", "webhooks", "files", "root-keys")
+          "secrets", "streams", "webhooks", "files", "each", "root-keys")
 PROGRAMS = {"fleets": ("uptime",), "secrets": ("openssl",), "webhooks": ("curl", "openssl")}
 TUTORIALS = ("home-lab", "batch-lab", "device-fleet")
 # real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
