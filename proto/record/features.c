@@ -31,6 +31,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_SEALED_FILES,
                                         FEATURES_LARGE_ROLLOUTS,
                                         FEATURES_ENSURE,
+                                        FEATURES_EACH,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif
@@ -121,6 +122,8 @@ const char *features_find_missing(const struct features *features, const struct 
         return FEATURES_ENSURE;
     if (definition->parameter_count && !features_has(features, FEATURES_PARAMETERS))
         return FEATURES_PARAMETERS;
+    if (definition_has_each(definition) && !features_has(features, FEATURES_EACH))
+        return FEATURES_EACH;
     if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
         return FEATURES_SEALED_FILES;
     if (definition->is_serial_chain && !features_has(features, FEATURES_CHAINS))
