@@ -216,7 +216,7 @@ struct effect_query {
     // For RUNS and CAUSE: the sum of row_digest() over the rows that the requester has, or 0. If the
     // result has the same, it is replaced by HISTORY_SAME (ledger/history_seek.h), as with an ETag in HTTP.
     uint64_t known_digest;
-    struct chain_filter chain; // takes the place of `cause` in EFFECT_QUERY_CAUSE
+    struct chain_filter chain; // takes the place of `cause` in EFFECT_QUERY_CAUSE; JOIN takes its tag
     struct run_filter filter;  // turns EFFECT_QUERY_RUNS into a seek, which needs until_ms
     struct bytes ids; // record ids of HASH_SIZE bytes each, for EFFECT_QUERY_RECORDS and EFFECT_QUERY_MISSING
     uint32_t from;

@@ -110,18 +110,23 @@ static uint64_t hash_step(const struct history_item *row)
 // Removes the rows of steps that were not reached, and have another row in a later pass of their chain run.
 static void drop_earlier_passes(struct history *history)
 {
-    CLEANUP(hash_index_deinit) struct hash_index latest = {0};
+    CLEANUP(hash_index_deinit) struct hash_index steps = {0};
+    AUTO_FREE int64_t *passes_ms = NULL; // the latest of each step, at its value in `steps` - 1
+    size_t count = 0, capacity = 0;
     struct history_item *rows = history->items;
     for (size_t i = 0; i < history->count; i++) {
-        const size_t found = rows[i].root.pass.at_ms ? hash_index_get(&latest, hash_step(&rows[i])) : 0;
-        if (rows[i].root.pass.at_ms > (found ? rows[found - 1].root.pass.at_ms : 0))
-            hash_index_put(&latest, hash_step(&rows[i]), i + 1);
+        if (!rows[i].root.pass.at_ms)
+            continue;
+        hash_index_put(&steps, hash_step(&rows[i]), count + 1);
+        *APPEND(passes_ms, count, capacity) = 0;
+        int64_t *latest_ms = &passes_ms[hash_index_get(&steps, hash_step(&rows[i])) - 1];
+        *latest_ms = MAX_OF(*latest_ms, rows[i].root.pass.at_ms);
     }
-    if (!latest.count)
+    if (!count)
         return;
     for (size_t i = 0; i < history->count; i++) {
-        const size_t found = is_unreached(&rows[i]) ? hash_index_get(&latest, hash_step(&rows[i])) : 0;
-        if (found && rows[found - 1].root.pass.at_ms > rows[i].root.pass.at_ms)
+        const size_t found = is_unreached(&rows[i]) ? hash_index_get(&steps, hash_step(&rows[i])) : 0;
+        if (found && passes_ms[found - 1] > rows[i].root.pass.at_ms)
             rows[i].count = 0;
     }
     history_keep(history, is_kept, &(uint16_t){UINT16_MAX});

@@ -106,6 +106,7 @@
     ROW(UPSTREAM_TASK_NOT_OK, OTHER, "not triggered: the outcome of {upstream:job} was {outcome}") \
     ROW(STEP_BLOCKED, OTHER, "the chain did not reach this step") \
     ROW(STEP_NOT_TAKEN, OTHER, "this branch was not taken") \
+    ROW(STEP_PASSED_OVER, OTHER, "its chain run had ended without it") \
     ROW(STEP_WAITS, OTHER, "it waits for {upstream:job}") \
     ROW(STEP_DUE, OTHER, "it is due, but no run was seen|; `katydid why {job:job}` explains") \
     ROW(STEP_BY_WINDOW, OTHER, \

@@ -22,3 +22,11 @@ int chain_lookup_gather(struct result_set *set, const struct chain_filter *filte
     }
     return outcome;
 }
+
+int chain_lookup_unreached(struct result_set *set, const char *job, int64_t tag)
+{
+    static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_unreached WHERE root = ?1 "
+                              "AND job = ?2 AND is_unreached";
+    return result_set_gather(
+        set, database_prepare(set->database, sql, SQL_VALUES(SQL_NUMBER(tag), SQL_TEXT(job))));
+}

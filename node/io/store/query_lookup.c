@@ -642,6 +642,7 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         int outcome = emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'",
                                 (const char *)query->ids.data);
         outcome = outcome ? outcome : tombstone_table_read(set, query);
+        outcome = outcome ? outcome : chain_lookup_unreached(set, query->job, query->chain.tag);
         return outcome ? outcome : answer_cause(set, query);
     }
     case EFFECT_QUERY_ENDED:

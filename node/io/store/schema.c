@@ -211,6 +211,7 @@ static const char *const STEPS[] = {
     // `root` becomes the tag of the chain run (ledger/chain_key.h). Tags are times, so new items share the
     // last page.
     ("ALTER TABLE item ADD is_unreached INTEGER NOT NULL DEFAULT 0;"
+     "CREATE INDEX item_unreached ON item (root, job) WHERE is_unreached;"
      "CREATE INDEX item_chain ON item (root) WHERE " SCHEMA_IS_OF_CHAIN ";"),
     // The lists of a result, which are kept like its collected files.
     ("ALTER TABLE item ADD lists BLOB;"

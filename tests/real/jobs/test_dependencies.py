@@ -45,7 +45,7 @@ class OneNode(fleet_case.FleetCase):
         self.node.run("run", "a", status=None)
         self.wait_ends("bad", 1)
         self.assertIn("outcome=failed", self.node.run("logs", "bad").stdout)
-        self.wait_ends("good", 1)
+        self.wait_ends("good", 1, "skipped")
         self.assertEqual([(row["run"], row["outcome"]) for row in self.node.ended("good")], [(None, "skipped")])
         self.assertIn("the outcome of a was failed", self.node.run("why", "good", status=None).stdout)
 

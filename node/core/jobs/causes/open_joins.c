@@ -19,6 +19,7 @@
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/signer_check.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/join_tombstone.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
@@ -261,7 +262,7 @@ static void update_wait(const struct pass *pass)
         at--;
     for (join->since_ms = 0; !join->since_ms && at < join->count; at++) {
         const struct join_key *key = &join->keys[at];
-        if (key->state != JOIN_WAITING || (!key->is_own && is_foreign(pass, key)) ||
+        if (key->state != JOIN_WAITING || key->is_unreached || (!key->is_own && is_foreign(pass, key)) ||
             !find_awaited(pass->sources, &pass->of, key, &join->awaited))
             continue;
         join->since_ms = key->opened_ms;
@@ -294,12 +295,16 @@ static void close_key(const struct pass *pass, struct join_key *key, enum ledger
     const struct inquiry_cause cause = {.root = key->key.root,
                                         .at_ms = self->wall_ms,
                                         .since_ms = self->wall_ms,
-                                        .status = status,
+                                        .status = key->is_unreached ? LEDGER_SKIPPED : status,
                                         .condition = pass->job->spec.is_per_node ? INQUIRY_IF_NOT_HERE
                                                                                  : INQUIRY_IF_NOWHERE,
                                         .origin = INQUIRY_GIVEN_UP};
+    struct reason whole = {0};
+    reason_append(&whole, reason);
+    if (key->is_unreached)
+        reason_append(&whole, REASON_CONST(STEP_PASSED_OVER));
     if (backlog_is_responsible(pass->job))
-        inquiry_open_cause(self, &subject, &cause, reason, 0);
+        inquiry_open_cause(self, &subject, &cause, whole.packed, 0);
     set_state(pass->sources, key, JOIN_DONE);
 }
 
@@ -319,14 +324,33 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
     stored_joins_clear(sources, pass.join);
 }
 
-void joins_supersede(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
-                     const struct ledger_root *root)
+static struct join_key *find_key(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
+                                 const struct ledger_root *root)
 {
     const struct upstream_trigger of = completions_trigger(sources, job, trigger);
     const struct hash cause = upstream_join_cause(&of, &(struct upstream_key){.root = *root});
-    struct join_key *key = stored_joins_find(joins_update(sources, job, trigger), &cause);
+    return stored_joins_find(joins_update(sources, job, trigger), &cause);
+}
+
+void joins_supersede(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
+                     const struct ledger_root *root)
+{
+    struct join_key *key = find_key(sources, job, trigger, root);
     if (key)
         set_state(sources, key, JOIN_DONE);
+}
+
+void joins_note_unreached(struct trigger_sources *sources, const struct ledger_skip *skip)
+{
+    const struct ledger_occurrence *run = &skip->occurrence;
+    const struct job *job = jobs_find_incarnation(sources->jobs, run->job, run->incarnation);
+    const struct trigger_state *state =
+        job && job->row ? jobs_find_trigger(job, run->schedule_version, run->trigger) : NULL;
+    struct join_key *key = state && state->join && chain_key_is_unreached(skip)
+                               ? find_key(sources, job, run->trigger, &skip->root)
+                               : NULL;
+    if (key)
+        key->is_unreached = true;
 }
 
 static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)
@@ -585,6 +609,8 @@ static void on_row(const struct disk_read *read, const struct event_row *row)
             stored_joins_load(sources, row->is.meta.value);
         else if (key && row->kind == EVENT_ROW_LIST)
             note_tombstones(sources, join, key, tombstone_answer_decode(row->is.list));
+        else if (key && row->kind == EVENT_ROW_SKIP && chain_key_is_unreached(&row->is.skip))
+            key->is_unreached = true;
         else if (key && is_run_of(sources, row) &&
                  joins_id(sources, jobs_find(sources->jobs, row_job(row)), row_occurrence(row)->trigger) ==
                      join->id)

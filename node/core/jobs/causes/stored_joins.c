@@ -6,6 +6,7 @@
 #include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/join_tombstone.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
@@ -212,6 +213,7 @@ void stored_joins_read(struct trigger_sources *sources, const struct job *job, s
                                        .ids = bytes_of(prefix.text, strlen(prefix.text) + 1),
                                        .from = (uint32_t)job->incarnation,
                                        .since_ms = key->key.root.time_ms,
+                                       .chain.tag = chain_key_tag(&key->key.root),
                                        .cause = key->cause};
     key->query = disk_read_start(sources->self, &query, read);
 }

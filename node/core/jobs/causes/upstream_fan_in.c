@@ -20,6 +20,8 @@ enum upstream_end upstream_end_of(enum ledger_status status, const char *reason,
 {
     if (!ledger_status_is(status, LEDGER_IS_NOT_RUN))
         return UPSTREAM_RAN;
+    if (reason_find(reason, REASON_STEP_PASSED_OVER))
+        return UPSTREAM_AFTERWARDS;
     switch (reason_code(reason)) {
     case REASON_UPSTREAM_TASK_NOT_OK:
         return reason_find(reason, REASON_STEP_BLOCKED)     ? UPSTREAM_BLOCKED
@@ -143,7 +145,7 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
 
 bool upstream_fires(const struct upstream_trigger *of, const struct upstream_result *result)
 {
-    if (!upstream_fits(of->trigger, result->status) || result->end == UPSTREAM_NO_OUTCOME)
+    if (!upstream_fits(of->trigger, result->status) || result->end >= UPSTREAM_NO_OUTCOME)
         return false;
     if (result->end == UPSTREAM_RAN || result->end == UPSTREAM_UNBEGUN)
         return true;

@@ -30,6 +30,7 @@ enum upstream_end { // what a result means for the steps after it (scheduling/tr
     UPSTREAM_UNBEGUN,   // a first step did not run: it fires the triggers that fit, and ends no other step
     UPSTREAM_BUSY,      // a first step was skipped because its previous run goes on: it fires only hooks
     UPSTREAM_NO_OUTCOME,
+    UPSTREAM_AFTERWARDS, // a join that was not reached has stopped waiting for a retry; no outcome either
 };
 
 // For this long after its inputs have ended or arrived, a step is recorded as not reached.

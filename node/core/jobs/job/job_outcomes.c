@@ -180,7 +180,7 @@ static bool is_intended(const char *reason)
     case REASON_JOB_DELETED:
         return true;
     default:
-        return reason_class(reason) == REASON_CLASS_BLACKOUT;
+        return reason_class(reason) == REASON_CLASS_BLACKOUT || reason_find(reason, REASON_STEP_PASSED_OVER);
     }
 }
 

@@ -263,7 +263,8 @@ static void fold(struct chain_tally *tally)
         else if (!step->run_count && step->status != LEDGER_SKIPPED)
             add_outcome(tally, step, step->status, step->status != LEDGER_LOST);
         for (size_t k = 0; k < step->run_count; k++)
-            if (step->runs[k].result.end != UPSTREAM_NOT_TAKEN)
+            if (step->runs[k].result.end != UPSTREAM_NOT_TAKEN &&
+                step->runs[k].result.end != UPSTREAM_AFTERWARDS)
                 add_outcome(tally, step, step->runs[k].result.status, true);
     }
 }

@@ -100,13 +100,13 @@ static void adopt_runs(struct chain_step *step, size_t count)
             step->state = STEP_IN_PROGRESS;
 }
 
-// Drops the runs of the step's own triggers, and with `is_reached` the records that say otherwise.
+// Drops the runs of the step's own triggers, and the records that do not go with `is_reached`.
 static void drop_runs(struct chain_step *step, bool is_reached)
 {
     size_t count = 0;
     for (const struct chain_run *run = step->runs; run < step->runs + step->run_count; run++)
         if (!ledger_root_begins_with(&run->result.root, run->row->key.due_ms, &run->row->key.cause) &&
-            !(is_reached && upstream_is_unreached(&run->result)))
+            !(is_reached ? upstream_is_unreached(&run->result) : run->result.end == UPSTREAM_AFTERWARDS))
             step->runs[count++] = *run;
     step->run_count = count;
 }

@@ -12,6 +12,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/member_events.h"
+#include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/stored_joins.h"
 #include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/job/job_outcomes.h"
@@ -534,6 +535,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         completions_add(ingest->sources, row);
     if (is_outcome && is_member) {
         stored_joins_add_tombstone(ingest->sources, row);
+        if (row->kind == EVENT_ROW_SKIP)
+            joins_note_unreached(ingest->sources, &row->is.skip);
         outcomes_add_node_row(ingest->jobs, row);
     }
     lost_add_row(ingest->jobs, row);

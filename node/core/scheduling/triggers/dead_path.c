@@ -30,11 +30,15 @@ static void write_skip(struct schedule *schedule, struct job *job, const struct 
                        const struct upstream_result *input, struct ledger_root root)
 {
     const struct reason reason = upstream_explain_unreached(input);
-    const struct ledger_skip skip = {
-        .count = 1, .status = LEDGER_SKIPPED, .reason = reason.packed, .root = root};
+    const struct ledger_skip skip = {.occurrence = jobs_occurrence(job, key),
+                                     .count = 1,
+                                     .status = LEDGER_SKIPPED,
+                                     .reason = reason.packed,
+                                     .root = root};
     struct self *self = schedule->self;
     table_shares_add_runs(&self->table.shares, &self->authority, &job->spec.signer,
                           1); // counts towards the key's pace
+    joins_note_unreached(schedule->sources, &skip);
     schedule_write_skip(schedule, job, key, 0, &skip);
 }
 
