@@ -118,6 +118,7 @@
     ROW(CHAIN_AT_STEP, OTHER, "at step[ {step:job}]") \
     ROW(CHAIN_STEP_NOT_OK, OTHER, "the outcome of step[ {step:job}] was {outcome}") \
     ROW(CHAIN_TOO_LONG, OTHER, "only its first {count:number} steps are followed, and those are ok") \
+    ROW(CHAIN_START_UNKNOWN, OTHER, "its outcome is unknown, because the steps before {step:job} were not found") \
     ROW(CHAIN_OLD_NODE, OTHER, "node {node} is older than 1.2, so steps after a failure or a retry may be missing") \
     ROW(BUSY_CHAIN, BUSY, "busy: the previous chain run had not ended") \
     ROW(SUMMARY_DROPPED, OTHER, \

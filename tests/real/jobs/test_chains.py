@@ -241,8 +241,8 @@ class OneNode(fleet_case.FleetCase):
         for _ in range(65):
             self.node.run("emit", "go", "--wait", status=None)
         fleet.wait_until(lambda: len(self.node.ended("b", "failed")) == 65, 60, "b has failed each time")
-        given_up = fleet.wait_until(lambda: [row for row in self.node.ended("join") if row["reason_code"] == "join_given_up"], 30, "the oldest chain is given up")
-        self.assertEqual([row["outcome"] for row in given_up], ["skipped"])
+        missed = fleet.wait_until(lambda: self.node.ended("join", "missed"), 30, "the oldest chain is given up")
+        self.assertEqual([row["reason_code"] for row in missed], ["join_given_up"])
         self.assertIn("upstream runs", self.node.run("retry", "join", status=fleet.FAILED).stderr)
         self.mend()
         a, b = (min(self.node.ended(job), key=lambda row: row["started"])["run"] for job in "ab")

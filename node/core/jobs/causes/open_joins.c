@@ -262,7 +262,7 @@ static void update_wait(const struct pass *pass)
         at--;
     for (join->since_ms = 0; !join->since_ms && at < join->count; at++) {
         const struct join_key *key = &join->keys[at];
-        if (key->state != JOIN_WAITING || key->is_unreached || (!key->is_own && is_foreign(pass, key)) ||
+        if (key->state != JOIN_WAITING || key->unreached || (!key->is_own && is_foreign(pass, key)) ||
             !find_awaited(pass->sources, &pass->of, key, &join->awaited))
             continue;
         join->since_ms = key->opened_ms;
@@ -292,16 +292,16 @@ static void close_key(const struct pass *pass, struct join_key *key, enum ledger
     const struct attempts_key run = cause_key(pass->sources, pass->job, pass->of.index, &key->cause);
     const struct ledger_occurrence subject = jobs_occurrence(pass->job, &run);
     attempts_keep_set(&pass->job->attempts, buffer_view(&key->parameters));
-    const struct inquiry_cause cause = {.root = key->key.root,
-                                        .at_ms = self->wall_ms,
-                                        .since_ms = self->wall_ms,
-                                        .status = key->is_unreached ? LEDGER_SKIPPED : status,
-                                        .condition = pass->job->spec.is_per_node ? INQUIRY_IF_NOT_HERE
-                                                                                 : INQUIRY_IF_NOWHERE,
-                                        .origin = INQUIRY_GIVEN_UP};
+    const struct inquiry_cause cause = {
+        .root = key->key.root,
+        .at_ms = self->wall_ms,
+        .since_ms = self->wall_ms,
+        .status = key->unreached == UPSTREAM_NOT_TAKEN ? LEDGER_SKIPPED : status,
+        .condition = pass->job->spec.is_per_node ? INQUIRY_IF_NOT_HERE : INQUIRY_IF_NOWHERE,
+        .origin = INQUIRY_GIVEN_UP};
     struct reason whole = {0};
     reason_append(&whole, reason);
-    if (key->is_unreached)
+    if (key->unreached)
         reason_append(&whole, REASON_CONST(STEP_PASSED_OVER));
     if (backlog_is_responsible(pass->job))
         inquiry_open_cause(self, &subject, &cause, whole.packed, 0);
@@ -350,7 +350,7 @@ void joins_note_unreached(struct trigger_sources *sources, const struct ledger_s
                                ? find_key(sources, job, run->trigger, &skip->root)
                                : NULL;
     if (key)
-        key->is_unreached = true;
+        key->unreached = upstream_end_of(skip->status, skip->reason, false);
 }
 
 static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)
@@ -610,7 +610,7 @@ static void on_row(const struct disk_read *read, const struct event_row *row)
         else if (key && row->kind == EVENT_ROW_LIST)
             note_tombstones(sources, join, key, tombstone_answer_decode(row->is.list));
         else if (key && row->kind == EVENT_ROW_SKIP && chain_key_is_unreached(&row->is.skip))
-            key->is_unreached = true;
+            key->unreached = upstream_result_of(row).end;
         else if (key && is_run_of(sources, row) &&
                  joins_id(sources, jobs_find(sources->jobs, row_job(row)), row_occurrence(row)->trigger) ==
                      join->id)

@@ -44,8 +44,9 @@ struct join_key {
     uint64_t changed_ms; // monotonic time of the first unsaved change, or of the last change of state
     uint64_t query;      // the disk query in progress, or 0
     enum join_state state;
-    bool is_own;       // this node answers for the key: it is saved, and gets a record if it is given up
-    bool is_unreached; // its chain run has passed the join over, and only a retry can complete it
+    bool is_own; // this node answers for the key: it is saved, and gets a record if it is given up
+    enum upstream_end
+        unreached;     // not 0 if its chain run has passed the join over, and only a retry can complete it
     bool is_scheduled; // a schedule or an event has opened it, after the join was defined
     bool predates_tombstones; // and the history on this disk
     bool needs_offer;

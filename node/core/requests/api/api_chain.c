@@ -46,7 +46,7 @@ static void reply(struct api *api, const struct answer *answer, const struct con
                  &(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row});
 }
 
-// Gives the row the id of the run's very first attempt, which no retry changes.
+// Gives the row the id and start of the run's very first attempt, which no retry changes.
 static void name_chain(const struct history_item *run, struct control_run *row)
 {
     int64_t first_ms = INT64_MAX;
@@ -58,6 +58,7 @@ static void name_chain(const struct history_item *run, struct control_run *row)
                 continue;
             first_ms = attempt->first_claimed_ms;
             row->run = attempt->run;
+            row->started_ms = attempt->started_ms ? attempt->started_ms : row->started_ms;
             row->has_run = true;
         }
 }

@@ -2,6 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
+#include "node/calendar/join_window.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -90,6 +91,14 @@ static struct chain_run run_of(const struct ingest *ingest, const struct history
                                   ingest->self->wall_ms <= tally_deadline_ms(ingest, row)};
 }
 
+static bool begins_chain(const struct jobs *jobs, const struct history_item *row)
+{
+    const struct job *job = jobs_find_present(jobs, row->job);
+    return ledger_root_begins_with(&row->root, row->key.due_ms, &row->key.cause) ||
+           (job && (job->spec.is_hook ||
+                    window_is_set(trigger_by_number(jobs_definition(jobs, job), row->key.trigger))));
+}
+
 static int by_pass(const void *left, const void *right)
 {
     const struct chain_run *a = left, *b = right;
@@ -108,6 +117,8 @@ static struct chain_step *add_step(struct chain_tally *tally, const struct inges
     for (size_t i = 0; i < history->count; i += 1 + history->items[i].task_count)
         if (strcmp(history->items[i].job, name) == 0)
             *APPEND(step->runs, step->run_count, step->run_capacity) = run_of(ingest, &history->items[i]);
+    for (size_t i = 0; i < step->run_count; i++)
+        step->has_beginning |= begins_chain(ingest->jobs, step->runs[i].row);
     if (step->run_count)
         qsort(step->runs, step->run_count, sizeof *step->runs, by_pass);
     return step;
@@ -288,9 +299,11 @@ void chain_tally_init(struct chain_tally *tally, const struct ingest *ingest,
     add_listed(tally, ingest, history, first);
     tally->first = &tally->steps[first];
     fold(tally);
-    if (graph.is_truncated && tally->status == LEDGER_OK) {
+    if ((graph.is_truncated || !tally->first->has_beginning) && tally->status == LEDGER_OK) {
         tally->status = LEDGER_LOST;
-        tally->reason = reason_make(REASON_CHAIN_TOO_LONG, (uint32_t)LEDGER_STEP_COUNT_MAX);
+        tally->reason = graph.is_truncated
+                            ? reason_make(REASON_CHAIN_TOO_LONG, (uint32_t)LEDGER_STEP_COUNT_MAX)
+                            : reason_make(REASON_CHAIN_START_UNKNOWN, tally->first->name);
     }
 }
 

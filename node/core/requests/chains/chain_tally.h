@@ -49,8 +49,9 @@ struct chain_step {
     uint16_t trigger;             // and the trigger that it belongs to
     size_t depth;                 // length of the longest path to this step
     bool is_visited;
-    bool is_member;   // of the chain run that was asked for
-    bool is_clean_up; // it, or every step directly before it, also runs after a failure
+    bool has_beginning; // one of its runs has begun a chain
+    bool is_member;     // of the chain run that was asked for
+    bool is_clean_up;   // it, or every step directly before it, also runs after a failure
 };
 
 struct chain_tally {          // valid during one step of the core

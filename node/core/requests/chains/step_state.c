@@ -90,9 +90,20 @@ static void add_trigger(struct inputs *all, const struct chain_tally *tally, str
     *all = with;
 }
 
-// Keeps the latest `count` runs.
+// Returns true if an upstream run has started this one, in the same pass as `other`.
+static bool is_sibling(const struct chain_run *run, const struct chain_run *other)
+{
+    const struct attempts_key *key = &run->row->key;
+    return run_kind_of_key(key) == RUN_EVENT && !ledger_root_begins_with(&run->result.root, 0, &key->cause) &&
+           run->result.end == UPSTREAM_RAN && run->result.root.pass.at_ms == other->result.root.pass.at_ms;
+}
+
+// Keeps the latest `count` runs, and those of the same pass whose input has been removed since.
 static void adopt_runs(struct chain_step *step, size_t count)
 {
+    while (count < step->run_count && is_sibling(&step->runs[count - 1], step->runs) &&
+           is_sibling(&step->runs[count], step->runs))
+        count++;
     step->run_count = MIN_OF(step->run_count, count);
     step->state = step->run_count ? STEP_ENDED : STEP_OUTSIDE;
     for (size_t i = 0; i < step->run_count; i++)

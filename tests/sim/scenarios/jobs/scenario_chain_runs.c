@@ -200,6 +200,25 @@ static void steps_stay_what_they_were(void **state)
     scenario_end(sim);
 }
 
+static void removing_a_step_turns_no_failure_into_a_success(void **state)
+{
+    (void)state;
+    struct definition_trigger either = TRIGGERS[MERGE];
+    struct sim *sim = begin(0, 0);
+    either.all = false;
+    define(sim, (struct sim_job){.name = "merge", .waits = &either, .work = {"exit=1"}});
+    go(sim, SECONDS(15));
+    define(sim, (struct sim_job){.name = "merge", .waits = &either});
+    sim_run(sim, SECONDS(30));
+    struct control_request request = {
+        .kind = CONTROL_CHAIN, .job = NAMES[START], .root = last_run(sim, STOP).root};
+    scenario_delete(sim->nodes[0], "left");
+    assert_int_equal(ask(sim, request, NULL).status, LEDGER_FAILED);
+    scenario_delete(sim->nodes[0], "merge");
+    assert_int_equal(ask(sim, request, NULL).status, LEDGER_LOST);
+    scenario_end(sim);
+}
+
 static void branch_not_taken_is_no_failure(void **state)
 {
     (void)state;
@@ -299,6 +318,7 @@ int main(void)
         cmocka_unit_test(repeat_waits_for_every_branch_behind_it),
         cmocka_unit_test(cancelled_chain_cleans_up_and_can_be_continued),
         cmocka_unit_test(steps_stay_what_they_were),
+        cmocka_unit_test(removing_a_step_turns_no_failure_into_a_success),
         cmocka_unit_test(branch_not_taken_is_no_failure),
         cmocka_unit_test(serial_chain_queues_events_and_skips_due_times),
         cmocka_unit_test(steps_on_every_node_clean_up_too),
