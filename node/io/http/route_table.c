@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/json/root_text.h"
 #include "proto/codec/wire.h"
 
 // clang-format off
@@ -19,6 +20,7 @@
 #define TEXT                  ROUTE_TEXT, 0, LIMIT_TEXT_SIZE_MAX
 #define SUBSTRING             ROUTE_TEXT, 0, NAME_JOB_SIZE - 1
 #define JOB_NAME              ROUTE_JOB, 0, NAME_JOB_SIZE - 1
+#define ROOT                  ROUTE_ROOT, 0, ROOT_TEXT_SIZE - 1
 #define NAMES                 ROUTE_NAMES, 0, LIMIT_TEXT_SIZE_MAX
 #define LOCAL                 PARAM(local, BOOL, "Do not query other nodes")
 #define LIMIT                 PARAM(limit, RANGE(0, UINT32_MAX), "Maximum number of results")
@@ -86,6 +88,11 @@ static const struct route ROUTES[] = {
       {"replicas", "With `job`: query only its current replicas. "
                   "Skips the nodes that they refer to, so it may miss runs", MEMBER(replicas), BOOL, false},
       OF_RUN, LIMIT, LOCAL}},
+
+    {"/v1/chain", "One run of a chain: first its outcome as a whole, then each step after its inputs",
+     JSON(CHAIN, KIND(RUN)),
+     {NEEDS(job, JOB_NAME, "Any step of the chain"),
+      NEEDS(root, ROOT, "The `root` of any run in that chain run")}},
 
     {"/v1/event-log", "The event log, oldest first: takeovers, agent starts, nodes going offline",
      JSON(EVENT_LOG, KIND(EVENT_LOG)),
@@ -226,6 +233,8 @@ static bool set_parameter(struct parser *parser, const struct route_parameter *p
         return false;
     if (parameter->type == ROUTE_BOOL || parameter->type == ROUTE_INTEGER)
         return parse_number(parameter, text, member);
+    if (parameter->type == ROUTE_ROOT)
+        return root_text_parse(text, member);
     if (parameter->type == ROUTE_NAMES) {
         if (request->name_count == COUNT_OF(parser->names))
             return false;

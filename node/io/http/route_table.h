@@ -22,6 +22,7 @@ enum route_type {
     ROUTE_INTEGER,
     ROUTE_TEXT,
     ROUTE_JOB,   // a job name, with or without its namespace
+    ROUTE_ROOT,  // as in node/io/json/root_text.h
     ROUTE_NAMES, // may be repeated; fills control_request.names
 };
 

@@ -2,6 +2,7 @@
 
 #include "node/io/json/field_json.h"
 #include "node/io/json/job_json.h"
+#include "node/io/json/root_text.h"
 #include "node/ledger/occurrence_id.h"
 
 // JSON names of enum values. Each list below must be in the order of its enum.
@@ -107,12 +108,9 @@ static void describe_usage(struct object out, const struct control_run *run)
 static void describe_step(struct object out, const struct control_run *run)
 {
     static const char *const STEPS[] = {"chain", "run", "not_reached", "waiting", "due", "absent", "outside"};
-    const char *after[CONTROL_NAME_COUNT_MAX] = {0};
-    for (size_t i = 0; i < run->after_count; i++)
-        after[i] = name_short_job(run->after[i]);
     object_enum(out, "step", OBJECT_WORDS(STEPS), run->step - CONTROL_STEP_CHAIN);
     object_bool(out, "clean_up", run->is_clean_up);
-    object_texts(out, "after", after, run->after_count);
+    object_jobs(out, "after", run->after, run->after_count);
 }
 
 static void describe_run(struct object out, const void *item)
@@ -131,6 +129,7 @@ static void describe_run(struct object out, const void *item)
     object_bool(out, "manual", it->trigger == OCCURRENCE_RUN_REQUEST);
     object_bool(out, "manual_retry", control_run_is_retry(it));
     object_id(out, "cause", control_run_is_calendar(it) ? NULL : &it->cause, sizeof it->cause);
+    object_text_or_null(out, "root", root_text_of(&it->root).text);
     object_id(out, "duplicate_of", it->is_duplicate ? &it->duplicate_of : NULL, sizeof it->duplicate_of);
     describe_usage(out, it);
     object_count_if(out, "shard", it->task_number, it->task_number - 1);

@@ -21,7 +21,7 @@ PUBLISHED = {
     "show": {list: "replicas pauses conflicts", dict: "definition"},
     "last": {str: "due outcome?"},
     "rolling": {int: "canary batch? batch_percent? wait_ms max_failures_percent"},
-    "run": {str: "run? job due last_due! owner? node? outcome? reason? claimed? started? ended? duplicate_of? task? "
+    "run": {str: "run? job due last_due! owner? node? outcome? reason? claimed? started? ended? duplicate_of? task? root? "
                  "predicted_start? predicted_end?",
             int: "count! step_ms! jitter_ms attempt exit_code? signal? copies output_bytes shard? took_ms? waited_ms frozen_ms "
                  "cpu_ms memory_bytes written_bytes start_error_ms? end_error_ms?",
@@ -187,8 +187,21 @@ class OneSchema(fleet_case.FleetCase):
         self.assert_published("event_log", *whys["bad"]["event_log"])
         self.assert_published("task", *whys["shards"]["tasks"])
 
+    def check_chain(self):
+        self.node.add("next", "--after", "first", "--", "true")
+        root = self.cli("runs", "first")["items"][0]["root"]
+        rows = self.http.parts("/v1/chain", "run", job="next", root=root)
+        self.assertEqual([(row["step"], row["job"], row["after"], row["root"]) for row in rows],
+                         [("chain", "first", [], root), ("run", "first", [], root), ("waiting", "next", ["first"], root)])
+        for row in rows:
+            self.assert_described(row, self.schemas["run"])
+        due = self.cli("runs", "busy")["items"][-1]
+        self.assertEqual(self.http.parts("/v1/chain", "run", job="busy", root=due["root"])[0]["run"], due["run"])
+        for wrong, status in (("1", 404), ("", 400), ("0", 400), ("9" * 30, 400), (root[:-1], 400)):
+            self.http.ask("/v1/chain", status=status, job="next", root=wrong)
+
     def test_the_command_line_and_the_api_return_the_same_objects(self):
-        for check in (self.check_nodes, self.check_jobs, self.check_runs, self.check_queues, self.check_why):
+        for check in (self.check_nodes, self.check_jobs, self.check_runs, self.check_queues, self.check_why, self.check_chain):
             with self.subTest(check.__name__):
                 check()
 
