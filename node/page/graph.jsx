@@ -8,7 +8,7 @@ import { linkTo } from "./route.js";
 import { count, number } from "./format.js";
 
 const JOB_COUNT_MAX = 300, EDGE_COUNT_MAX = 600;
-const BOX_REM = { width: 12, height: 4.7 }, NARROW_PX = 640;
+const BOX_REM = { width: 11.7, height: 4.7 }, NARROW_PX = 640;
 const FIELDS = "name,triggers,after,outcome,when_text,owner,spread,paused,last,health,retry,state_unknown,match_count";
 const LABELS = { "not-ok": "if not ok", any: "always" };
 
@@ -49,7 +49,7 @@ function componentsOf(jobs) {
 }
 
 // Loads the graph, or only the component that contains the job `around`.
-function useGraph(around) {
+export function useGraph(around) {
     const shown = useRef([]);
     const on = (kind, data) => kind === "job" || shown.current.some(({ names }) => kind === "member" || (kind === "run" && names.includes(data.job)));
     const asked = useQuery("/v1/jobs", { graph: true, limit: JOB_COUNT_MAX, fields: FIELDS }, { on });
@@ -73,14 +73,14 @@ function Box({ name, job, running, isPartial, ...rest }) {
     );
 }
 
-function Drawing({ place, component: { names, edges }, graph, running, around }) {
+function Drawing({ place, component: { names, edges }, around, drawBox }) {
     const [frame, width] = useWidth(), remPx = parseFloat(getComputedStyle(document.documentElement).fontSize);
     const box = { width: BOX_REM.width * remPx, height: BOX_REM.height * remPx }, isVertical = width < NARROW_PX;
-    const placed = useMemo(() => width > 0 && place(names, edges, box, isVertical), [JSON.stringify(edges), width > 0, isVertical, remPx]);
+    const placed = useMemo(() => width > 0 && place(names, edges, box, isVertical), [JSON.stringify([names, edges]), width > 0, isVertical, remPx]);
     useLayoutEffect(() => {
         const centre = placed && (placed.boxes.find(({ name }) => name === around) ?? placed.boxes[0]);
         if (centre) frame.current.scrollTo(centre.x - width / 2, centre.y - frame.current.clientHeight / 2);
-    }, [placed]);
+    }, [placed, around]);
     return (
         <div class="graph" ref={frame}>
             {placed && (
@@ -94,23 +94,29 @@ function Drawing({ place, component: { names, edges }, graph, running, around })
                             </g>
                         ))}
                     </svg>
-                    {placed.boxes.map(({ name, x, y }) => (
-                        <Box key={name} name={name} job={graph.jobs.find((job) => job.name === name)} running={running} isPartial={graph.isPartial}
-                            aria-current={name === around ? "page" : undefined}
-                            style={{ left: `${x - box.width / 2}px`, top: `${y - box.height / 2}px`, width: `${box.width}px`, height: `${box.height}px` }} />
-                    ))}
+                    {placed.boxes.map(({ name, x, y }) => drawBox(name, {
+                        "aria-current": name === around ? "page" : undefined,
+                        style: { left: `${x - box.width / 2}px`, top: `${y - box.height / 2}px`, width: `${box.width}px`, height: `${box.height}px` },
+                    }))}
                 </div>
             )}
         </div>
     );
 }
 
-function Drawings({ graph, around }) {
-    const library = useModule(() => import("./graph_layout.js")), running = useRunning();
+// Draws each of `components`, scrolled to the box `around`. drawBox(name, props) renders a box with these properties.
+export function Drawings({ components, around, drawBox }) {
+    const library = useModule(() => import("./graph_layout.js"));
     if (!library.answer) return <LoadState of={library} />;
-    return graph.components.map((component) => (component.edges.length > EDGE_COUNT_MAX
+    return components.map((component) => (component.edges.length > EDGE_COUNT_MAX
         ? <p class="note warn">{number(component.edges.length)} dependencies are too many to draw; use <code>katydid graph {component.edges[0].to}</code>.</p>
-        : <Drawing key={component.names[0]} place={library.answer.place} component={component} graph={graph} running={running} around={around} />));
+        : <Drawing key={component.names[0]} place={library.answer.place} component={component} around={around} drawBox={drawBox} />));
+}
+
+function JobDrawings({ graph: { components, jobs, isPartial }, around }) {
+    const running = useRunning();
+    const drawBox = (name, props) => <Box key={name} name={name} job={jobs.find((job) => job.name === name)} running={running} isPartial={isPartial} {...props} />;
+    return <Drawings components={components} around={around} drawBox={drawBox} />;
 }
 
 const Partial = ({ graph: { isPartial, jobs, total } }) => isPartial && (
@@ -120,11 +126,10 @@ const Partial = ({ graph: { isPartial, jobs, total } }) => isPartial && (
 );
 
 // Shows the jobs that are connected to `job`, or nothing if there are none.
-export function JobGraph({ job }) {
-    const graph = useGraph(job);
+export function JobGraph({ job, graph }) {
     return (graph.components.length > 0 || graph.isPartial || graph.asked.error?.status > 0) && (
         <Section title="Dependencies" aside={<a href={linkTo("graph")}>all jobs</a>}>
-            <Drawings graph={graph} around={job} />
+            <JobDrawings graph={graph} around={job} />
             <Partial graph={graph} />
             {graph.asked.error && <LoadState of={graph.asked} />}
         </Section>
@@ -137,7 +142,7 @@ export function Graph() {
         <>
             <h1>Dependencies {graph.total > 0 && <small>{count(graph.total, "job")}</small>}</h1>
             <Partial graph={graph} />
-            {graph.components.length > 0 && <Drawings graph={graph} />}
+            {graph.components.length > 0 && <JobDrawings graph={graph} />}
             {graph.asked.answer && !graph.total && <p class="quiet">No job depends on another. Give one the trigger “After jobs”, or use <code>katydid add --after JOB</code>.</p>}
             <LoadState of={graph.asked} />
         </>

@@ -11,7 +11,7 @@ function pathOf([first, ...points]) {
 // with the centre { name, x, y } of each box, and each edge extended by its path and the position of its label.
 export function place(names, edges, box, isVertical) {
     const graph = new Graph({ multigraph: true }), idOf = (name) => `job ${name}`; // a job may be called "constructor"
-    graph.setGraph({ rankdir: isVertical ? "TB" : "LR", nodesep: 14, ranksep: isVertical ? 32 : 56, marginx: 4, marginy: 4 });
+    graph.setGraph({ rankdir: isVertical ? "TB" : "LR", nodesep: 14, ranksep: 32, marginx: 4, marginy: 4 });
     names.forEach((name) => graph.setNode(idOf(name), { ...box, name }));
     edges.forEach((edge, i) => graph.setEdge(idOf(edge.from), idOf(edge.to), { ...edge, ...(edge.label && { width: 56, height: 16, labelpos: "c" }) }, `${i}`));
     layout(graph);

@@ -1,7 +1,8 @@
 // job.jsx - the view of one job: status, actions, dependencies, current and failover owner, and its history.
 import { useRef, useState } from "preact/hooks";
 import { ask, itemsOf } from "./api.js";
-import { JobGraph } from "./graph.jsx";
+import { ChainGrid } from "./chain_grid.jsx";
+import { JobGraph, useGraph } from "./graph.jsx";
 import { Grid } from "./grid.jsx";
 import { JobState, useRunning } from "./job_state.jsx";
 import { kinds, nowMs, useLoad, useQuery } from "./live.js";
@@ -16,7 +17,7 @@ import { canRetry, isFinal, shortJob, size, time, transientPrefixOf } from "./fo
 const ROW_COUNT = 15;
 // The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load older runs" multiplies both.
 const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
-const HISTORY_FIELDS = `${RUN_FIELDS},reason_clauses,jitter_ms,task,tasks`;
+const HISTORY_FIELDS = `${RUN_FIELDS},root,reason_clauses,jitter_ms,task,tasks`;
 const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes,spread,rolling";
 
 // Loads the job's latest runs with their tasks. The answer's `hasMore` is true if older runs were left out.
@@ -131,6 +132,11 @@ const Schedule = ({ job, running }) => (
     </Section>
 );
 
+function Dependencies({ job, runs }) {
+    const graph = useGraph(job);
+    return <>{(graph.components.length > 0 || graph.isPartial) && <ChainGrid job={job} runs={runs} />}<JobGraph job={job} graph={graph} /></>;
+}
+
 export function Job({ subject }) {
     const name = shortJob(subject), session = useOperator(), running = useRunning(name);
     const refresh = { on: (kind, data) => kind === "member" || (data?.job ?? data?.name) === name, everyMs: 5000 };
@@ -150,7 +156,7 @@ export function Job({ subject }) {
             {job?.conflict_count > 0 && (
                 <p class="note warn">This job has conflicting edits. <a href={linkTo("edit", name)}>Resolve the conflict</a></p>
             )}
-            {job && <JobGraph job={name} />}
+            {job && <Dependencies job={name} runs={runs} />}
             <Grid runs={runs} />
             <Trends runs={runs} />
             <div class="columns">

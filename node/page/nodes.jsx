@@ -104,7 +104,7 @@ function List({ query: { search = "", show = "" }, status }) {
 
 function failoverOf({ owner, per_node }, isOrphan) {
     if (isOrphan) return <State word="will not run" tone="warn" />;
-    return per_node ? <span class="quiet">keeps running on its other nodes</span> : <>moves to <NodeLink name={owner} /></>;
+    return per_node ? <span class="quiet">keeps running on its other nodes</span> : <span>moves to <NodeLink name={owner} /></span>;
 }
 
 // Shows where the node's jobs would move if it failed. Jobs that no other node can run come first.

@@ -12,6 +12,7 @@ import { render } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { getToken, itemsOf, setToken, watchToken } from "./api.js";
 import { Batches } from "./batches.jsx";
+import { Chain } from "./chain.jsx";
 import { Changes } from "./changes.jsx";
 import { Edit } from "./edit.jsx";
 import { Graph } from "./graph.jsx";
@@ -36,6 +37,7 @@ const VIEWS = {
     history: { title: "History", View: Changes },
     settle: { title: "Conflicts", View: Conflicts },
     run: { below: "timeline", View: Run },
+    chain: { below: "jobs", View: Chain },
     graph: { below: "jobs", View: Graph },
     edit: { below: "jobs", View: Edit },
 };

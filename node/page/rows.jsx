@@ -68,19 +68,19 @@ export const QueueTable = ({ turns }) => (
 export function Strip({ runs }) {
     const shown = runs.slice(0, STRIP_COUNT).reverse();
     return (
-        <span class="strip" role="img" aria-label={`last outcomes: ${shown.map(stateOf).join(", ") || "none"}`}>
+        <span class="strip" role="group" aria-label={`last outcomes: ${shown.map(stateOf).join(", ") || "none"}`}>
             {shown.map((run) => {
                 const word = stateOf(run), title = `${time(timeOf(run), nowMs())} ${word} ${remarkOf(run)}`;
-                return <a class={toneOf(word)} href={linkToRun(run)} title={title} tabIndex={-1}>{SIGNS[toneOf(word)]}</a>;
+                return <a class={toneOf(word)} href={linkToRun(run)} title={title} aria-label={title} tabIndex={-1}>{SIGNS[toneOf(word)]}</a>;
             })}
         </span>
     );
 }
 
-// The job list sends one request per row. Only two run at a time, to leave connections free for other requests.
+// Some lists send one request per row. Only two run at a time, to leave connections free for other requests.
 const lanes = [Promise.resolve(), Promise.resolve()];
 
-function throttled(act) {
+export function throttled(act) {
     const done = lanes.shift().then(act);
     lanes.push(done.catch(() => {}));
     return done;

@@ -117,13 +117,13 @@ function Data({ job, row: { cause, outcome } }) {
 }
 
 // A run on every node has no id, so it is retried through one of its tasks, and cancelled with all runs of its job.
-function Actions({ job, answer: { why, row, parent, retry } }) {
+function Actions({ job, answer: { why, row, parent, retry }, afterRetry }) {
     const session = useOperator(), signing = useSigning();
     if (!row || !session?.canSign) return null;
     const run = (retry ?? row).run, failed = parent?.run ?? row.run ?? why.tasks.find((task) => task.run && canRetry(task))?.run;
     const on = parent && !parent.run ? row.node : undefined;
     const cancel = () => signing.sign("cancel", run ? { run } : { job }, "Requested the cancellation.");
-    const repeat = () => signing.sign("retry", { run: failed, job, on }, "Requested a retry.", () => linkTo("jobs", job));
+    const repeat = () => signing.sign("retry", { run: failed, job, on }, "Requested a retry.", afterRetry);
     return (
         <>
             <div class="tools">
@@ -135,24 +135,36 @@ function Actions({ job, answer: { why, row, parent, retry } }) {
     );
 }
 
-function RunDetails({ job, answer, named }) {
-    const { why, row, retry, duplicates } = answer, now = useNow(), { reason } = row ?? why;
-    const outcome = row ? stateOf(row) : why.retrying ? "retrying" : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
+const stateOfAnswer = ({ why, row }) => (row ? stateOf(row) : why.retrying ? "retrying" : why.outcome ?? (why.is_due ? "no outcome yet" : "not due"));
+
+// Shows what the run waits for, its buttons and its log. afterRetry(), if given, returns the link to go to.
+function Progress({ job, answer, named, afterRetry }) {
+    const { row, retry } = answer, outcome = stateOfAnswer(answer);
     const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.task_count && (row?.started_ms > 0 || isOther);
+    return (
+        <>
+            {answer.waitsFor && <p class="note busy">On {row.node}, the run waits for {answer.waitsFor}.</p>}
+            {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
+            {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}
+            <Actions key={run} job={job} answer={answer} afterRetry={afterRetry} />
+            {hasLog && (
+                <Log key={`log ${run}`} job={job} run={run} name={`${job}-${run.slice(0, 8)}`} outcome={row ? outcomeOf(row) : outcome}
+                    title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"} sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
+            )}
+        </>
+    );
+}
+
+function RunDetails({ job, answer, named }) {
+    const { why, row, duplicates } = answer, now = useNow(), { reason } = row ?? why;
+    const outcome = stateOfAnswer(answer);
     const spanMs = Math.max(60000, row?.started_ms ? 4 * ((row.ended_ms || now) - why.due_ms) : 0);
     const around = { job: why.job, span_ms: spanMs, until_ms: why.due_ms + Math.round(0.6 * spanMs) };
     return (
         <>
             <h1><JobLink job={why.job} /> {row?.task} <span class="quiet">{time(why.triggered_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
-            {answer.waitsFor && <p class="note busy">On {row.node}, the run waits for {answer.waitsFor}.</p>}
-            {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
-            {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}
-            <Actions key={run} job={job} answer={answer} />
-            {hasLog && (
-                <Log key={`log ${run}`} job={job} run={run} name={`${job}-${run.slice(0, 8)}`} outcome={row ? outcomeOf(row) : outcome}
-                    title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"} sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
-            )}
+            <Progress job={job} answer={answer} named={named} afterRetry={() => linkTo("jobs", job)} />
             {row?.cause && <Data job={job} row={row} />}
             <div class="columns">
                 <Section title="Details" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
@@ -168,11 +180,23 @@ function RunDetails({ job, answer, named }) {
     );
 }
 
-export function Run({ route: { subject, query } }) {
-    const job = shortJob(subject), dueMs = useRef();
+function useRun(job, query) {
+    const dueMs = useRef();
     const on = (name, data) => name === "member" || (name === "run" && data.job === job && (data.due_ms === dueMs.current || data.cause || data.run === query.run));
     const asked = useLoad(JSON.stringify([job, query]), (signal) => loadRun(job, query, signal), { on, everyMs: 5000 });
     dueMs.current = asked.answer?.why.due_ms;
+    return asked;
+}
+
+// Shows the buttons and the log or tasks of `row`, within the view of its chain run.
+export function RunOfStep({ row: { job, run, due_ms } }) {
+    const asked = useRun(job, { at_ms: due_ms, run }), { answer } = asked, now = useNow();
+    if (!answer) return <LoadState of={asked} />;
+    return <><Progress job={job} answer={answer} named={run} /><Runs title="Tasks" rows={inOrder(answer.why.tasks)} now={now} /></>;
+}
+
+export function Run({ route: { subject, query } }) {
+    const job = shortJob(subject), asked = useRun(job, query);
     return (
         <>
             {asked.answer ? <RunDetails job={job} answer={asked.answer} named={query.run} /> : <h1>{job}</h1>}
