@@ -22,7 +22,7 @@ CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
     "fleet": "state+membership+transport+workers",
     "jobs": "job+run+groups+voting+content+replication+causes+deliveries+answers",
     "scheduling": "triggers+backlog+scheduler+ownership+alerts",
-    "requests": "ingest+clock+join+query+runs+reconcile api",
+    "requests": "ingest+clock+join+query+runs+chains+reconcile api",
     "routing": "handlers+clone+../core+../core_setup+../core_state",
 }
 # All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without
