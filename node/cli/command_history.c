@@ -10,6 +10,9 @@ static const struct command_option RUNS[] = {
     {"failed", NULL, .help = "show only runs that did not succeed"},
     {"node", "NAME", .help = "show only the runs and tasks on this node"},
     {"duplicates", NULL, .help = "show only due times that ran more than once, with all their runs"},
+    {"chain", NULL,
+     .help = "one row per chain run of JOB and one column per step; with a run id in place of JOB, the steps "
+             "of that chain run"},
     {"long", NULL, .help = "also show waiting time, resource usage and prediction error"},
 };
 

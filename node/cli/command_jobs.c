@@ -93,6 +93,9 @@ static const struct command_option GRAPH[] = {
 static const struct command_option CANCEL[] = {
     OF_BATCH,
     OF_TASK,
+    {"chain", NULL, .help = "stop the whole chain run that the run is a step of"},
+    {"job", "JOB",
+     .help = "refuse a run of any other job; with --url, a chain run's id needs this or a confirmation"},
     {"dropped", NULL, .help = "stop nothing; dismiss the job's dropped requests from `status`"},
 };
 
@@ -103,6 +106,7 @@ static const struct command_option RETRY[] = {
          "the name is that of a batch: repeat its tasks that ended without success, by default within 3d"},
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
     {"chain", NULL, .help = "also wait for the jobs that the run triggers, as `run --chain` does"},
+    {"again", NULL, .help = "repeat a run even if it succeeded, and then the steps after it"},
     {"on", "NODE", .help = "for a job with --spread all: repeat only the task of this node"},
     {"job", "JOB",
      .help = "refuse a run of any other job; with --url, a run id needs this or a confirmation"},
@@ -128,7 +132,9 @@ static const struct command_option RUN[] = {
     {"from", "TIME",
      .help = "backfill: instead of running now, run once for each past due time since TIME, in order"},
     {"until", "TIME", .help = "with --from: stop at this time", .default_text = "now"},
-    {"missing", NULL, .help = "with --from: run only due times that have not succeeded"},
+    {"missing", NULL,
+     .help = "with --from: run only due times that have not succeeded, and continue their failed chain runs"},
+    COMMAND_ACCEPT,
     PRINT_RECORDS,
 };
 
@@ -338,10 +344,15 @@ static const struct command COMMANDS[] = {
             .example = "retry 41aa --chain", COMMAND_OPTIONS(RETRY),
             .details = "Runs the job as it is defined now, with the old run's due time, event data, files, "
                        "arguments and "
-                       "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
-    COMMAND("cancel", commands_cancel, "RUN|JOB|BATCH...", 1, SIZE_MAX,
-            "stop a run, or all running and waiting runs of a job", .example = "cancel 41aa",
-            COMMAND_OPTIONS(CANCEL)),
+                       "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run. The "
+                       "id of a chain run, its first job or a step that was not reached stands for all steps "
+                       "that did not succeed."),
+    COMMAND(
+        "cancel", commands_cancel, "RUN|JOB|BATCH...", 1, SIZE_MAX,
+        "stop a run, or all running and waiting runs of a job", .example = "cancel 41aa",
+        COMMAND_OPTIONS(CANCEL),
+        .details =
+            "The id of a chain run, or its first job, also stops the later steps. Clean-up steps still run."),
 };
 
 const struct command_group command_jobs = {"Jobs", COMMANDS, COUNT_OF(COMMANDS)};

@@ -246,6 +246,7 @@
     FIELD(41, TEXT, where, "where_text") /* such as "role=gateway, all" */ \
     FIELD(4, BOOL, paused, NULL) \
     FIELD(14, BOOL, running, "running") \
+    FIELD(1330, BOOL, has_next_step, NULL) /* a job continues its chain runs; workers leave this false */ \
     FIELD(6, TEXT_OR_NULL, owner, "owner") /* node name, or "" if unknown */ \
     FIELD(7, TEXTS, replicas, "replicas", replica_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX) \
     FIELD(8, TIME, next_ms, NULL) \
@@ -395,8 +396,9 @@
     FIELD(5, TEXT_OR_NULL, owner, "owner") \
     FIELD(6, TEXT_OR_NULL, node, "node") \
     FIELD(7, ID, run, NULL, run_id) \
-    /* The next three are as in struct control_run. */ \
+    /* The next four are as in struct control_run. */ \
     FIELD(502, ID, cause, NULL, hash) \
+    FIELD(1330, ROOT, root, NULL, 1331) \
     FIELD(11, RANGE, trigger, NULL, uint16_t, 0, UINT16_MAX) \
     FIELD(12, TEXT, trigger_text, NULL) \
     /* For an at-most-once job: who voted for the last attempt, and its fencing token, or 0 if unknown */ \

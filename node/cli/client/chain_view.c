@@ -1,6 +1,10 @@
 #include "node/cli/client/chain_view.h"
 
 #include "node/cli/client/changes.h"
+#include "node/cli/output/print.h"
+#include "node/ledger/run_outcome.h"
+
+#include <string.h>
 
 void chain_view_deinit(struct chain_view *view)
 {
@@ -36,4 +40,36 @@ bool chain_view_load(struct chain_view *view, struct client *client, const char 
         else
             *APPEND(view->steps, view->count, view->capacity) = keep(&view->arena, reply.is.run);
     return client_has_answer(client) && view->chain.step;
+}
+
+int chain_view_fail(struct client *client)
+{
+    return client_end(client) ? COMMAND_FAILED : print_failure("the agent has sent no chain run");
+}
+
+bool chain_view_has_steps(const struct chain_view *view)
+{
+    return view->chain.step && view->count > 1;
+}
+
+const struct control_run *chain_view_find(const struct chain_view *view, const char *job)
+{
+    for (size_t i = view->count; i-- > 0;)
+        if (strcmp(view->steps[i].job, job) == 0)
+            return &view->steps[i];
+    return NULL;
+}
+
+bool chain_view_is_retryable(const struct control_run *step)
+{
+    const enum ledger_status status = run_status_of_reply(step);
+    return step->step == CONTROL_STEP_RUN && status != LEDGER_OK && status != LEDGER_OPEN;
+}
+
+bool chain_view_can_continue(const struct chain_view *view)
+{
+    for (size_t i = 0; i < view->count; i++)
+        if (chain_view_is_retryable(&view->steps[i]))
+            return true;
+    return false;
 }

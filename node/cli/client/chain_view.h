@@ -17,6 +17,13 @@ struct chain_view {
 // returns when it has changed. Returns false if there is no answer, which client_end() then explains.
 bool chain_view_load(struct chain_view *view, struct client *client, const char *job,
                      const struct ledger_root *root, bool follows) WARN_UNUSED;
+int chain_view_fail(struct client *client); // prints why a load has failed, and returns COMMAND_FAILED
 void chain_view_deinit(struct chain_view *view);
+bool chain_view_has_steps(const struct chain_view *view); // other than its first job
+// Returns the latest row of the job, or NULL.
+const struct control_run *chain_view_find(const struct chain_view *view, const char *job);
+// Returns true if the step was triggered and has ended without success, so that `retry` can repeat it.
+bool chain_view_is_retryable(const struct control_run *step);
+bool chain_view_can_continue(const struct chain_view *view); // some step is retryable
 
 #endif

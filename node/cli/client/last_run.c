@@ -38,6 +38,8 @@ static struct last_run describe(const struct control_run *run, const struct cont
         .at_ms =
             control_run_is_calendar(run) ? run->last_due_ms : MAX_OF(run->last_due_ms, culprit->started_ms),
         .run = culprit->run,
+        .root = ledger_root_of(&run->root, run->has_due_time ? run->last_due_ms : 0),
+        .is_first = ledger_root_begins_with(&run->root, run->has_due_time ? run->due_ms : 0, &run->cause),
         .output_bytes = culprit->has_run && !culprit->task_count ? culprit->output_bytes : 0};
     snprintf(last.node, sizeof last.node, "%s", culprit->node);
     reason_copy(last.reason.packed, sizeof last.reason.packed, culprit->reason);

@@ -66,17 +66,21 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
     return COMMAND_DONE;
 }
 
+bool run_ref_matches(const struct run_ref *ref, const struct control_run *row)
+{
+    return row->has_run && text_starts_with(print_hex(&row->run, RUN_ID_SIZE).text, ref->run);
+}
+
 int run_ref_find(struct client *client, const struct run_ref *ref, struct control_run *ret_row)
 {
     struct control_request request = {
         .kind = CONTROL_RUNS, .run = ref->run, .limit = 50, .omits_later_rounds = true};
     struct control_reply reply;
-    size_t count = 0;
+    size_t count = 0, run_count = 0;
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        if (!reply.is.run.has_run ||
-            !text_starts_with(print_hex(&reply.is.run.run, RUN_ID_SIZE).text, ref->run) ||
-            (count && run_id_equal(&reply.is.run.run, &ret_row->run)))
+        run_count += !reply.is.run.is_task;
+        if (!run_ref_matches(ref, &reply.is.run) || (count && run_id_equal(&reply.is.run.run, &ret_row->run)))
             continue;
         count++;
         *ret_row = reply.is.run;
@@ -87,6 +91,11 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
         return status;
     if (count > 1)
         return print_failure("%zu runs have an id that begins with %s; give more digits", count, ref->run);
+    if (count == 0 && run_count == 1 && ref->takes_any_attempt) {
+        RETURN_IF_ERROR(client_query(client, &request, CONTROL_REPLY_RUN, &reply));
+        *ret_row = reply.is.run;
+        return COMMAND_DONE;
+    }
     if (count == 0 && reason_code(client->end.history_end))
         return print_status(COMMAND_NOT_FOUND, "there is no job and no stored run called %s; %s", ref->run,
                             reason_text(client->end.history_end).text);
@@ -112,4 +121,22 @@ bool run_ref_find_waiting(struct client *client, struct run_ref *ref, struct run
         return true;
     }
     return false;
+}
+
+int run_ref_confirm_job(const struct session *session, const char *job, const char *named,
+                        const char *question)
+{
+    char full[NAME_JOB_SIZE];
+    if (named) {
+        RETURN_IF_ERROR(job_view_name(named, full));
+        if (strcmp(job, full) != 0)
+            return print_failure(
+                "the agent returned a run of %s instead of %s; check the name, or do not trust it",
+                name_short_job(job), named);
+    } else if (session->client.is_elsewhere) {
+        print_notice("the host says that this is a run of %s", name_short_job(job));
+        if (!gate_ask(question))
+            return print_failure("nothing was signed; name the job that you mean with --job");
+    }
+    return COMMAND_DONE;
 }

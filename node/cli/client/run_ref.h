@@ -11,6 +11,7 @@ enum {
 struct run_ref {
     char job[NAME_JOB_SIZE];       // the named job, or the run's job if it was looked up; "" if unknown
     char run[2 * RUN_ID_SIZE + 1]; // the run id prefix in lower case, or "" if the argument is a job
+    bool takes_any_attempt; // the id of an earlier attempt finds the row of the whole run, which has another
 };
 
 // Decides whether `typed` is a job name or a run id prefix, asking the agent if it could be both. Returns a
@@ -24,5 +25,10 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
 // sets ref->job and returns true.
 bool run_ref_find_waiting(struct client *client, struct run_ref *ref, struct run_id *ret_run);
 bool run_ref_may_be_run(const char *typed); // true if it is spelt like a run id
+// Only the agent says that a run belongs to `job`. Fails unless that is `named`, which the user has typed. If
+// `named` is NULL and the agent is on another machine, asks `question`.
+int run_ref_confirm_job(const struct session *session, const char *job, const char *named,
+                        const char *question) WARN_UNUSED;
+bool run_ref_matches(const struct run_ref *ref, const struct control_run *row); // by its id
 
 #endif

@@ -115,6 +115,19 @@ static void print_workers(struct buffer *out, const void *record)
         buffer_add_text(out, "yes");
 }
 
+static bool read_serial_chain(struct job_reading *reading, const struct job_file_node *node)
+{
+    const char *text = node->text ? node->text : "";
+    reading->definition->is_serial_chain = name_is_listed(text, "yes,true");
+    return name_is_listed(text, "yes,true,no,false") || job_reading_fail(reading, node, "expected yes or no");
+}
+
+static void print_serial_chain(struct buffer *out, const void *record)
+{
+    if (((const struct definition *)record)->is_serial_chain)
+        buffer_add_text(out, "yes");
+}
+
 // ---- the table ----
 
 #define MEMBER(type, member) offsetof(struct type, member), sizeof(((struct type *)0)->member)
@@ -464,6 +477,10 @@ const struct job_key job_keys[] = {
     {"max_parallel", NULL, PLAIN(max_parallel),
      OPTION("max-parallel", "N", "maximum number of concurrent runs before the busy policy applies",
             .default_text = "1, or 64 if busy is allow", .alias = "concurrency")},
+    {"serial_chain", NULL, TYPE(TEXT, 0),
+     OPTION("serial-chain", NULL, "one chain run at a time: the job counts as busy until all steps after it "
+            "have ended"),
+     JOB_KEY_PER_JOB, .read = read_serial_chain, .print = print_serial_chain},
     {"rate", NULL, PLAIN(rate),
      OPTION("rate", "N|none", "start at most N runs an hour for each event, stream or member trigger and for each upstream job; "
             "further runs wait", .default_text = "none; for member changes and the events of nodes 60, or what --throttle allows")},

@@ -7,6 +7,7 @@
 #include "node/calendar/time_zone_tzif.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
+#include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/definition_validator.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"
@@ -270,6 +271,23 @@ static bool check_guarantee(struct job_reading *reading, const struct job_file_n
                             "have done its work; repeat such a run with `katydid retry`");
 }
 
+// Returns why the job cannot be limited to one chain run at a time, or NULL.
+static const char *find_serial_obstacle(const struct definition *definition)
+{
+    if (definition->spread == DEFINITION_SPREAD_ALL)
+        return "with `spread: all` each node starts its own runs; begin the chain with a job on one node";
+    if (definition_is_service(definition))
+        return "a service restarts at once; remove `restart`";
+    if (definition->max_parallel > 1)
+        return "`max_parallel` allows several; remove one of them";
+    if (definition->busy == DEFINITION_BUSY_ALLOW || definition->busy == DEFINITION_BUSY_REPLACE)
+        return "this `busy` policy would not wait for it; use queue or skip";
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (upstream_is_step(&definition->triggers[i]))
+            return "this job runs after another; set it on the chain's first job";
+    return NULL;
+}
+
 static bool check_job(struct job_reading *reading, const struct job_file_node *map)
 {
     const struct definition *definition = reading->definition;
@@ -280,6 +298,9 @@ static bool check_job(struct job_reading *reading, const struct job_file_node *m
         return job_reading_fail(reading, map, "%s", reason_text(conflict.packed).text);
     if (problem)
         return job_reading_fail(reading, map, "%s", problem);
+    if (definition->is_serial_chain && find_serial_obstacle(definition))
+        return job_reading_fail(reading, map, "`serial_chain` means one chain run at a time, but %s",
+                                find_serial_obstacle(definition));
     if (size_bound(map) + size_bound(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
         definition_encode(definition, &encoded);
     // Leave 1024 bytes for the ids, timestamps and signature added later

@@ -175,14 +175,26 @@ static void print_row(const struct grid *grid, const struct layout *layout, cons
     putc('\n', layout->out);
 }
 
+static void measure(const struct grid *grid, size_t *widths)
+{
+    for (size_t i = 0; i < grid->cell_count; i++) {
+        size_t *width = &widths[i % grid->column_count];
+        *width = MAX_OF(*width, grid->cells[i].width);
+    }
+}
+
+size_t grid_width(const struct grid *grid)
+{
+    size_t widths[GRID_COLUMN_COUNT_MAX] = {0};
+    measure(grid, widths);
+    return front_width(grid, widths) + widths[grid->column_count - 1];
+}
+
 void grid_print(const struct grid *grid, FILE *out)
 {
     struct layout layout = {
         .width = terminal_columns(out), .has_colour = terminal_has_colour(out), .out = out};
-    for (size_t i = 0; i < grid->cell_count; i++) {
-        size_t *width = &layout.widths[i % grid->column_count];
-        *width = MAX_OF(*width, grid->cells[i].width);
-    }
+    measure(grid, layout.widths);
     if (layout.width != SIZE_MAX)
         fit(grid, &layout);
     for (size_t i = 0; i < grid->cell_count; i += grid->column_count)

@@ -43,6 +43,7 @@ void grid_add_format(struct grid *grid, const char *format, ...) PRINTF_LIKE(2, 
 void grid_sort(struct grid *grid); // Sorts the rows by their first column.
 
 size_t grid_row_count(const struct grid *grid); // Returns the number of rows, not counting the headings.
+size_t grid_width(const struct grid *grid);     // Returns the terminal columns that the full table needs.
 void grid_print(const struct grid *grid, FILE *out);
 // Prints the table to stdout if it has rows, and otherwise the line `if_empty` unless that is NULL.
 void grid_print_or(const struct grid *grid, const char *if_empty);

@@ -223,13 +223,25 @@ static void warn_old_nodes(const struct session *session, const struct definitio
                      (int)names.size, (const char *)names.data);
 }
 
+// A worker schedules the jobs that are pinned to it, and does not see the steps on other nodes.
+static int check_serial_chain(const struct definition *definition, const struct demand_nodes *nodes)
+{
+    for (size_t i = 0; definition->is_serial_chain && i < nodes->count; i++)
+        if (nodes->members[i].is_worker && strcmp(nodes->members[i].name, definition->node) == 0)
+            return print_failure("%s: `serial_chain` needs a peer to schedule the job, but it is pinned to "
+                                 "the worker %s; select that node with --where and --workers",
+                                 definition->name, definition->node);
+    return COMMAND_DONE;
+}
+
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
     if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition) &&
-        !definition_has_files(definition))
+        !definition_has_files(definition) && !definition->is_serial_chain)
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
+    RETURN_IF_ERROR(check_serial_chain(definition, nodes));
     warn_unknown_nodes(definition, nodes);
     warn_old_nodes(session, definition, nodes);
     if (!nodes->omits_worker_advice)

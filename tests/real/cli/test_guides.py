@@ -12,9 +12,9 @@ import needs
 from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
-          "secrets", "streams", "webhooks", "files", "root-keys", "parameters", "each")
+          "secrets", "streams", "webhooks", "files", "root-keys", "parameters", "each", "chains")
 PROGRAMS = {"fleets": ("uptime",), "secrets": ("openssl",), "webhooks": ("curl", "openssl")}
-TUTORIALS = ("home-lab", "batch-lab", "device-fleet")
+TUTORIALS = ("home-lab", "batch-lab", "device-fleet", "pipeline")
 # real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades",
                      "history", "remote")
@@ -45,7 +45,7 @@ class Guides(fleet_case.FleetCase):
         fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 5, 60,
                          "all nodes are alive")
         output = "".join(follow(f"docs/tutorials/{name}.md", nas) for name in TUTORIALS)
-        for text in ("notes/today", "results/6/result:10", "Linux"):
+        for text in ("notes/today", "results/6/result:10", "Linux", "total: 36"):
             self.assertIn(text, output)
 
     def test_readme(self):

@@ -52,6 +52,31 @@ class Retry(fleet_case.FleetCase):
                 os.rename(path + "2", path)
         self.assertIn("a run of evil instead of good", answer.stderr)
 
+    def test_step_of_another_chain_is_not_signed(self):
+        self.node.add("first", "--", "true")
+        self.node.add("good", "--after", "first", "--", "false")
+        self.node.add("evil", "--", "false")
+        self.node.run("run", "first", "--chain", status=fleet.FAILED)
+        path = os.path.join(self.node.directory, "control")
+        os.rename(path, path + "2")
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(path)
+            listener.listen()
+
+            def serve():
+                for _ in range(2):
+                    with listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as agent:
+                        agent.connect(path + "2")
+                        threading.Thread(target=relay, args=(client, agent), daemon=True).start()
+                        relay(agent, client, b"\x0a\x09main/good", b"\x0a\x09main/evil")  # the first field of a row
+
+            threading.Thread(target=serve, daemon=True).start()
+            try:
+                answer = self.node.run("retry", "first", status=fleet.FAILED)
+            finally:
+                os.rename(path + "2", path)
+        self.assertIn("evil is no longer a step", answer.stderr)
+
     def test_node_under_a_false_name_is_not_signed_for(self):
         self.fleet.join("two", self.node)
         path = os.path.join(self.node.directory, "control")

@@ -291,8 +291,15 @@ static void describe_request(struct session *session, const struct change *chang
     else if (request.data.size)
         SAY(out, "< (%zu bytes of data)", request.data.size);
     say_tasks(out, &request.tasks);
+    if (request.root.pass.is_repeat && !request.root.round.number)
+        SAY(out, "%s", "again after a success");
+    if (request.cancelled_chain > 0 && request.cancelled_chain <= LIMIT_WALL_MS_MAX)
+        SAY(out, "its step in the chain run of %s", time_of(request.cancelled_chain).text);
+    else if (request.cancelled_chain)
+        SAY(out, "%s", "its step in one chain run");
     if (request.dismisses_drops && run_id_equal(&request.run, &RUN_REQUEST_NO_RUN))
-        SAY(out, "%s the report of dropped requests", request.tasks.kind ? "and" : "only");
+        SAY(out, "%s the report of dropped requests",
+            request.tasks.kind || request.cancelled_chain ? "and" : "only");
 }
 
 bool change_text_is_plain_start(const struct change *change)

@@ -11,6 +11,7 @@
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/history/runs_chain.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/local_time.h"
@@ -364,6 +365,8 @@ static int open_zone(const struct command_line *line, struct session *session, c
 
 int commands_runs(const struct command_line *line)
 {
+    if (command_line_has(line, "chain"))
+        return runs_chain(line);
     const char *typed = command_line_argument(line, 0);
     struct session session = {0};
     struct list list = {.has_job = typed && !job_selection_is_pattern(typed),

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/client/chain_text.h"
 #include "node/cli/client/client.h"
 #include "node/cli/client/last_run.h"
 #include "node/cli/client/one_off_work.h"
@@ -137,6 +138,7 @@ struct job_entry { // a failed job with its last status, or an upcoming one with
     char name[NAME_JOB_SIZE];
     int64_t at_ms;
     enum ledger_status status;
+    bool has_next_step;
 };
 
 struct overview {
@@ -174,7 +176,7 @@ static void fetch_jobs(struct overview *overview)
                                                              .local = clock_now_ms() > overview->until_ms});
     while (client_next(&overview->client, CONTROL_REPLY_JOB, &reply)) {
         const struct control_job *row = &reply.is.job;
-        struct job_entry job = {.status = row->last_status};
+        struct job_entry job = {.status = row->last_status, .has_next_step = row->has_next_step};
         snprintf(job.name, sizeof job.name, "%s", row->job);
         if (last_run_failed(row))
             *APPEND(overview->failed, overview->failed_count, overview->failed_capacity) = job;
@@ -208,6 +210,16 @@ static void print_marked(const char *text)
     putchar('\n');
 }
 
+static void print_chain(struct overview *overview, const char *job, const struct ledger_root *root)
+{
+    CLEANUP(chain_view_deinit) struct chain_view view = {0};
+    if (clock_now_ms() > overview->until_ms || !chain_view_load(&view, &overview->client, job, root, false) ||
+        !chain_view_has_steps(&view))
+        return;
+    AUTO_FREE char *summary = chain_text_summary(&view);
+    wrap_line("    ", summary, 6);
+}
+
 // Prints a failed job with details of its last run. Returns false, printing nothing, if no details are
 // available.
 static bool print_failed(struct overview *overview, const struct job_entry *job)
@@ -233,6 +245,8 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
         if (line.text[0])
             wrap_line("    > ", line.text, 6);
     }
+    if (job->has_next_step || !last.is_first)
+        print_chain(overview, job->name, &last.root);
     return true;
 }
 

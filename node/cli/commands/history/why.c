@@ -7,6 +7,7 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/text/job_text.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/client/chain_text.h"
 #include "node/cli/client/client.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/last_run.h"
@@ -144,10 +145,12 @@ struct inquiry {
     bool is_all;
     bool has_time; // the user specified a time
     bool has_why;
+    bool is_in_chain;       // the job has an upstream job or a next step
     struct control_why why; // the agent's reply; its strings are valid until the client's next request
     struct task_rows tasks;
     struct why_upstream upstream;
     struct upstream_runs join; // the latest key of the job's first join; `count` is 0 if there is none
+    struct chain_view chain;   // of the run, if it has steps
     struct queues queues;
     const struct control_queue_entry *entry; // the run's entry in `queues`, or NULL if it is not queued
     struct reason queued;                    // reason text for `entry`
@@ -320,6 +323,16 @@ static void print_health(const struct inquiry *inquiry)
         wrap_format("not healthy: %s", local_time_reason(inquiry->zone.zone, problem, inquiry->now_ms).text);
 }
 
+static void print_chain(const struct inquiry *inquiry)
+{
+    if (reason_code(inquiry->why.reason) != REASON_UPSTREAM_TASK_NOT_OK || !inquiry->chain.count)
+        print_join(inquiry);
+    if (!inquiry->chain.count)
+        return;
+    AUTO_FREE char *summary = chain_text_summary(&inquiry->chain);
+    wrap_format("%s", summary);
+}
+
 static void print_screen(const struct client *client, const struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
@@ -339,7 +352,7 @@ static void print_screen(const struct client *client, const struct inquiry *inqu
     if (why->is_due && inquiry->upstream.is_found)
         wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
                     RUNS_WHEN[inquiry->upstream.wanted]);
-    print_join(inquiry);
+    print_chain(inquiry);
     print_health(inquiry);
     task_rows_print(&inquiry->tasks);
     if (inquiry->tasks.count)
@@ -357,6 +370,8 @@ static json_t *build_document(struct inquiry *inquiry, const struct control_repl
     json_object_set_new(object, "zone", document_text(inquiry->zone.name));
     json_object_set_new(object, "note", document_text_or_null(inquiry->note));
     json_object_set_new(object, "upstream", why_upstream_document(&inquiry->upstream));
+    json_object_set_new(object, "chain_run",
+                        inquiry->chain.count ? chain_text_document(&inquiry->chain) : json_null());
     json_object_set_new(object, "waiting_for", awaited_document(&inquiry->join));
     json_object_set(object, "job_health", inquiry->health ? inquiry->health : json_null());
     json_object_set_new(object, "queue", reply_json_entry(inquiry->entry));
@@ -378,6 +393,18 @@ static void find_queue_entry(const struct client *client, struct inquiry *inquir
         return;
     inquiry->queued = reason_make(REASON_QUEUED, queue_row_sentence(inquiry->entry, clock_wall_ms()).text);
     why->reason = inquiry->queued.packed;
+}
+
+// Uses a second connection, so that the strings of `why` stay valid. A failed query counts as no chain run.
+static void find_chain(const struct client *origin, struct inquiry *inquiry)
+{
+    CLEANUP(client_close) struct client client = {0};
+    if (!inquiry->is_in_chain || ledger_root_is_zero(&inquiry->why.root) ||
+        !client_open_again(origin, &client))
+        return;
+    if (!chain_view_load(&inquiry->chain, &client, inquiry->why.job, &inquiry->why.root, false) ||
+        !chain_view_has_steps(&inquiry->chain))
+        chain_view_deinit(&inquiry->chain);
 }
 
 // Returns the id of the run or, since a run on every node has none, of one of its tasks. May return NULL.
@@ -454,6 +481,7 @@ static int query_and_print(struct client *client, const struct control_request *
     if (!inquiry->has_why)
         return client_end(client);
     find_queue_entry(client, inquiry);
+    find_chain(client, inquiry);
     if (inquiry->why.is_due &&
         (inquiry->has_time || upstream_time_ms(&inquiry->upstream) <= inquiry->why.due_ms))
         inquiry->upstream.is_found = false;
@@ -527,6 +555,8 @@ static int explain(const struct command_line *line, const char *job, struct inqu
         reason_append(&inquiry->problem, inquiry->row.problem);
     }
     inquiry->definition = session.view.row ? &session.view.signed_.definition : NULL;
+    inquiry->is_in_chain = session.view.row && (session.view.row->has_next_step ||
+                                                due_count_kind(inquiry->definition, DEFINITION_AFTER));
     RETURN_IF_ERROR(job_time_open_zone(line, inquiry->definition, &inquiry->zone));
     RETURN_IF_ERROR(read_time(line, inquiry, &request.at_ms));
     inquiry->has_time |= run != NULL;
@@ -555,6 +585,7 @@ int commands_why(const struct command_line *line)
     json_decref(inquiry.health);
     task_rows_deinit(&inquiry.tasks);
     queues_deinit(&inquiry.queues);
+    chain_view_deinit(&inquiry.chain);
     grid_deinit(&inquiry.grid);
     return status;
 }

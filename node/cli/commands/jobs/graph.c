@@ -20,6 +20,7 @@ struct vertex { // a job, or a pattern or missing job that a trigger names
     const struct graph_job *job; // NULL unless it is a job
     size_t first_edge;           // from this vertex, or edge_count
     size_t group;                // a connected vertex; see group_of()
+    size_t undrawn_count;        // edges to this vertex that the tree has not reached yet
     bool is_shown, is_printed, has_upstream;
     bool may_exist; // a worker does not know the jobs of other nodes
 };
@@ -112,6 +113,7 @@ static void build(struct drawing *drawing)
                                           .trigger = trigger};
                 *APPEND(drawing->edges, drawing->edge_count, drawing->edge_capacity) = edge;
                 drawing->vertices[i].has_upstream = true;
+                drawing->vertices[i].undrawn_count++;
             }
         }
     }
@@ -177,7 +179,8 @@ struct level { // a vertex on the path from the top of the tree
     size_t edge; // its next edge to print, or edge_count if none is left
 };
 
-static void add_row(struct drawing *drawing, const struct level *path, size_t depth, struct grid *grid)
+static void add_row(struct drawing *drawing, const struct level *path, size_t depth, bool expands,
+                    struct grid *grid)
 {
     struct vertex *vertex = &drawing->vertices[path[depth].vertex];
     CLEANUP(buffer_deinit) struct buffer name = {0};
@@ -187,20 +190,23 @@ static void add_row(struct drawing *drawing, const struct level *path, size_t de
     }
     grid_add_format(grid, "%.*s%s", (int)name.size, name.size ? (const char *)name.data : "",
                     name_short_job(vertex->name));
-    grid_add(grid, vertex->is_printed ? "" : state_of(vertex));
-    grid_add(grid, vertex->is_printed ? "(see above)" : when_of(vertex));
+    grid_add(grid, expands ? state_of(vertex) : "");
+    grid_add(grid, expands ? when_of(vertex) : vertex->is_printed ? "(see above)" : "(see below)");
 }
 
-// Adds the tree below `top`. A job with several upstream jobs appears under each, but is expanded only once.
+// Adds the tree below `top`. A job with several upstream jobs appears under each, but is expanded only under
+// the last, so that each step comes after its inputs.
 static void add_tree(struct drawing *drawing, size_t top, struct level *path, struct grid *grid)
 {
     size_t depth = 0;
     path[0].vertex = top;
     for (;;) {
         struct vertex *vertex = &drawing->vertices[path[depth].vertex];
-        add_row(drawing, path, depth, grid);
-        path[depth].edge = vertex->is_printed ? drawing->edge_count : vertex->first_edge;
-        vertex->is_printed = true;
+        vertex->undrawn_count -= depth > 0;
+        const bool expands = !vertex->is_printed && (!depth || !vertex->undrawn_count);
+        add_row(drawing, path, depth, expands, grid);
+        path[depth].edge = expands ? vertex->first_edge : drawing->edge_count;
+        vertex->is_printed |= expands;
         while (path[depth].edge == drawing->edge_count)
             if (depth-- == 0)
                 return;

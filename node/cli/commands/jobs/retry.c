@@ -34,9 +34,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void repeat_deinit(struct repeat *repeat)
+void retry_reset(struct repeat *repeat)
 {
-    session_close(&repeat->session);
     arena_deinit(&repeat->arena);
     graph_deinit(&repeat->graph);
     buffer_deinit(&repeat->payload_data);
@@ -45,6 +44,16 @@ static void repeat_deinit(struct repeat *repeat)
     task_rows_deinit(&repeat->tasks);
     free(repeat->targets);
     free(repeat->done);
+    memset((char *)repeat + offsetof(struct repeat, arena), 0,
+           sizeof *repeat - offsetof(struct repeat, arena));
+    repeat->arena.ceiling = SIZE_MAX;
+}
+
+void retry_deinit(struct repeat *repeat)
+{
+    retry_reset(repeat);
+    buffer_deinit(&repeat->step_requests);
+    session_close(&repeat->session);
 }
 
 // Refuses a run that has not ended or has succeeded, and a row that stands for several due times. If the
@@ -58,8 +67,10 @@ static int check_outcome(const struct repeat *repeat, bool names_node)
     if (outcome == LEDGER_OPEN && !(names_node && run->is_per_node))
         return print_failure("that run of %s has %s; wait for it, or use `katydid cancel %s`", job,
                              run_reply_is_retrying(run) ? "another attempt pending" : "not ended", job);
-    if (outcome == LEDGER_OK)
-        return print_failure("that run of %s succeeded; `katydid run %s` starts a new chain", job, job);
+    if (outcome == LEDGER_OK && !repeat->is_again)
+        return print_failure("that run of %s succeeded; --again repeats it and the steps after it, and "
+                             "`katydid run %s` starts a new chain",
+                             job, job);
     if (run->count <= 1)
         return COMMAND_DONE;
     if (!control_run_is_calendar(run))
@@ -68,26 +79,9 @@ static int check_outcome(const struct repeat *repeat, bool names_node)
             (unsigned long long)run->count, job);
     instant_print(run->due_ms, from);
     instant_print(run->last_due_ms, until);
-    return print_failure("%s has not run for %llu due times; use `katydid run %s --from %s --until %s`", job,
-                         (unsigned long long)run->count, job, from, until);
-}
-
-// Only the agent says to which job a run id belongs. `named` is the job that the user has typed, or NULL.
-static int check_job(const struct repeat *repeat, const char *named)
-{
-    char job[NAME_JOB_SIZE];
-    if (named) {
-        RETURN_IF_ERROR(job_view_name(named, job));
-        if (strcmp(repeat->run->job, job) != 0)
-            return print_failure(
-                "the agent returned a run of %s instead of %s; check the name, or do not trust it",
-                repeat->job, named);
-    } else if (repeat->session.client.is_elsewhere) {
-        print_notice("the host says that this is a run of %s", repeat->job);
-        if (!gate_ask("run that job?"))
-            return print_failure("nothing was signed; name the job that you mean with --job");
-    }
-    return COMMAND_DONE;
+    return print_failure("%s has %s for %llu due times; use `katydid run %s --from %s --until %s`", job,
+                         repeat->is_again ? "one row" : "not run", (unsigned long long)run->count, job, from,
+                         until);
 }
 
 // Returns true if the signed schedule has had a due time since the Unix time `since_ms`.
@@ -177,7 +171,8 @@ static int find_run(struct repeat *repeat, const char *typed)
     const struct control_run *run = repeat->run = repeat->runs.rows;
     repeat->job = name_short_job(run->job);
     const char *named = command_line_find(repeat->session.signer.line, "job");
-    return check_job(repeat, named || ref.run[0] ? named : typed);
+    return run_ref_confirm_job(&repeat->session, run->job, named || ref.run[0] ? named : typed,
+                               "run that job?");
 }
 
 // Returns true if the row was declared lost without a result from the node that may have started it.
@@ -379,49 +374,71 @@ static int submit_each_node(const struct command_line *line, struct repeat *repe
         return print_failure(
             "no task of that run of %s can get its inputs again; run its upstream job to start a new chain",
             repeat->job);
-    RETURN_IF_ERROR(run_request_submit_parts(line, &repeat->session, parts, count));
+    if (repeat->is_step)
+        retry_chain_sign(repeat, parts, count);
+    else
+        RETURN_IF_ERROR(run_request_submit_parts(line, &repeat->session, parts, count));
     return count == shared.target_count ? COMMAND_DONE : COMMAND_FAILED;
+}
+
+int retry_request(const struct command_line *line, struct repeat *repeat, const char *only)
+{
+    struct session *session = &repeat->session;
+    struct run_request *request = &repeat->request;
+    job_view_close(&session->view);
+    RETURN_IF_ERROR(check_outcome(repeat, only != NULL));
+    RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat->run->job, &session->view));
+    const struct definition *definition = &session->view.signed_.definition;
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
+    RETURN_IF_ERROR(repeat->is_again ? voter_advice_check_repeat(&session->client, definition)
+                                     : voter_advice_check_retry(&session->client, definition, repeat->run));
+    RETURN_IF_ERROR(run_request_prepare(line, session, request));
+    request->root = repeat->run->root;
+    request->root.pass.is_repeat = repeat->is_again || repeat->run->is_repeat;
+    const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
+    if (!is_per_node && only)
+        return print_usage("--on selects a task of a job with --spread all, which %s is not", repeat->job);
+    if (is_per_node)
+        RETURN_IF_ERROR(retry_tasks_choose_nodes(repeat, only));
+    RETURN_IF_ERROR(retry_cause_copy(repeat));
+    RETURN_IF_ERROR(retry_parameters_copy(repeat));
+    if (!is_per_node && !repeat->is_again)
+        RETURN_IF_ERROR(retry_tasks_keep_files(repeat));
+    if (request->payload_bytes)
+        RETURN_IF_ERROR(load_payload(repeat));
+    if (!is_per_node && !repeat->is_again)
+        RETURN_IF_ERROR(retry_tasks_choose(repeat));
+    RETURN_IF_ERROR(repeat->is_again ? retry_chain_again(repeat) : name_round(repeat, is_per_node));
+    if (repeat->target_count) {
+        request->targets = repeat->targets;
+        request->target_count = repeat->target_count;
+    }
+    RETURN_IF_ERROR(check_targets(repeat, only));
+    if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
+        RETURN_IF_ERROR(warn_of_offline_nodes(repeat));
+    if (repeat->has_node_inputs)
+        return submit_each_node(line, repeat);
+    RETURN_IF_ERROR(finish_request(repeat));
+    if (!repeat->is_step)
+        return run_request_submit(line, session, request);
+    retry_chain_sign(repeat, request, 1);
+    return COMMAND_DONE;
 }
 
 int commands_retry(const struct command_line *line)
 {
+    const bool is_again = command_line_has(line, "again");
+    const char *only = command_line_find(line, "on");
     if (command_line_has(line, "failed") || batch_ref_is_meant(line))
-        return batches_retry(line);
-    CLEANUP(repeat_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
-    struct session *session = &repeat.session;
-    struct run_request *request = &repeat.request;
-    RETURN_IF_ERROR(session_open_signing(line, session));
+        return is_again ? print_usage("--again takes a run or a job, not a batch") : batches_retry(line);
+    if (is_again && only)
+        return print_usage("--again repeats all tasks of a run; omit --on");
+    CLEANUP(retry_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
+    CLEANUP(chain_view_deinit) struct chain_view view = {0};
+    RETURN_IF_ERROR(session_open_signing(line, &repeat.session));
     RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0)));
-    RETURN_IF_ERROR(check_outcome(&repeat, command_line_has(line, "on")));
-    RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat.run->job, &session->view));
-    const struct definition *definition = &session->view.signed_.definition;
-    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
-    RETURN_IF_ERROR(voter_advice_check_retry(&session->client, definition, repeat.run));
-    RETURN_IF_ERROR(run_request_prepare(line, session, request));
-    request->root = repeat.run->root;
-    const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
-    if (!is_per_node && command_line_has(line, "on"))
-        return print_usage("--on selects a task of a job with --spread all, which %s is not", repeat.job);
-    if (is_per_node)
-        RETURN_IF_ERROR(retry_tasks_choose_nodes(&repeat, command_line_find(line, "on")));
-    RETURN_IF_ERROR(retry_cause_copy(&repeat));
-    RETURN_IF_ERROR(retry_parameters_copy(&repeat));
-    if (!is_per_node)
-        RETURN_IF_ERROR(retry_tasks_keep_files(&repeat));
-    if (request->payload_bytes)
-        RETURN_IF_ERROR(load_payload(&repeat));
-    if (!is_per_node)
-        RETURN_IF_ERROR(retry_tasks_choose(&repeat));
-    RETURN_IF_ERROR(name_round(&repeat, is_per_node));
-    if (repeat.target_count) {
-        request->targets = repeat.targets;
-        request->target_count = repeat.target_count;
-    }
-    RETURN_IF_ERROR(check_targets(&repeat, command_line_find(line, "on")));
-    if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
-        RETURN_IF_ERROR(warn_of_offline_nodes(&repeat));
-    if (repeat.has_node_inputs)
-        return submit_each_node(line, &repeat);
-    RETURN_IF_ERROR(finish_request(&repeat));
-    return run_request_submit(line, session, request);
+    repeat.is_again = is_again && run_status_of_reply(repeat.run) == LEDGER_OK;
+    if (!only && !repeat.is_again && retry_chain_is_meant(&repeat, &view))
+        return retry_chain(line, &repeat, &view);
+    return retry_request(line, &repeat, only);
 }

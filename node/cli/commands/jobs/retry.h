@@ -2,14 +2,18 @@
 #ifndef NODE_CLI_COMMANDS_JOBS_RETRY_H
 #define NODE_CLI_COMMANDS_JOBS_RETRY_H
 
+#include "node/cli/client/chain_view.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/session.h"
 #include "node/cli/output/task_rows.h"
 
 struct repeat {
     struct session session;
-    struct arena arena;
-    struct graph graph; // empty until it is needed
+    struct buffer step_requests; // the record ids of all that retry_chain_sign() has signed
+    struct arena arena;          // retry_reset() clears this member and those after it
+    bool is_again;               // the run has succeeded, and is repeated as a whole
+    bool is_step;                // its requests are submitted together with those of other steps
+    struct graph graph;          // empty until it is needed
     struct task_rows runs, tasks;
     const struct control_run *run; // the run to repeat
     const char *job;               // its short name
@@ -26,6 +30,11 @@ struct repeat {
     size_t target_count, target_capacity, done_count, done_capacity;
 };
 
+void retry_reset(struct repeat *repeat); // for another run
+void retry_deinit(struct repeat *repeat);
+// Requests the retry of `run`, whose job becomes the session's. `only` is the node of --on, or NULL.
+int retry_request(const struct command_line *line, struct repeat *repeat, const char *only) WARN_UNUSED;
+
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
 // Puts the values of the old run's chain into the request.
@@ -40,5 +49,21 @@ const char *retry_tasks_node(const struct control_run *task);
 int retry_tasks_choose(struct repeat *repeat) WARN_UNUSED;
 // Lets downstream jobs have the files of the tasks that are not run again.
 int retry_tasks_keep_files(struct repeat *repeat) WARN_UNUSED;
+
+// Returns true if `run` stands for its chain run, which is then in `view`: it is a first step that has
+// succeeded, or a step that was not reached.
+bool retry_chain_is_meant(struct repeat *repeat, struct chain_view *view);
+// Continues that chain run, waits as the options say, and prints the result.
+int retry_chain(const struct command_line *line, struct repeat *repeat,
+                const struct chain_view *view) WARN_UNUSED;
+// Submits a round of each unsuccessful step, and appends their names to `names`. `named` is the job that the
+// user means. A step that cannot be retried fails the call, but does not hold up the others.
+int retry_chain_continue(struct repeat *repeat, const struct chain_view *view, const char *named,
+                         json_t *names) WARN_UNUSED;
+void retry_chain_sign(struct repeat *repeat, const struct run_request *requests, size_t count);
+// Waits until the runs of `step_requests` have ended. Before that, a view may show the old outcomes.
+int retry_chain_await(struct repeat *repeat) WARN_UNUSED;
+// Checks that the chain can follow an --again, and keeps the request to the nodes of the run.
+int retry_chain_again(struct repeat *repeat) WARN_UNUSED;
 
 #endif

@@ -321,10 +321,14 @@ static int copy_upstream(struct repeat *repeat)
     // A join that was given up can only be completed by upstream runs that came later
     const bool is_given_up =
         reason_code(run->reason) == REASON_JOIN_GIVEN_UP || reason_code(run->reason) == REASON_JOIN_FORGOTTEN;
+    // A join that is repeated takes the inputs that have been repeated meanwhile.
+    const struct definition_trigger *trigger =
+        trigger_by_number(&repeat->session.view.signed_.definition, run->trigger);
+    const bool takes_latest = is_given_up || (repeat->is_again && trigger->all && upstream_is_step(trigger));
     const struct upstream_runs_query query = {
         &repeat->session.view.signed_.definition,
         trigger_position(&repeat->session.view.signed_.definition, run->trigger), &run->root,
-        is_given_up ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : end_ms(run)), repeat->node};
+        takes_latest ? 0 : MAX_OF(run->due_ms, follows_round ? 0 : end_ms(run)), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
     int64_t ended_ms = 0;

@@ -4,6 +4,13 @@
 
 #include "node/cli/client/session.h"
 
+struct run_options;
+
+// Returns a request for `job`, a valid "namespace/name", that expires after `within_ms`.
+struct run_request run_request_new(enum run_request_action action, const char *job, uint64_t incarnation,
+                                   uint64_t within_ms);
+// Stamps and signs the request, for the next session_put().
+struct record_id run_request_sign(struct session *session, struct run_request *request);
 // Requests a manual run of the session's job, to start within `within_ms`. Prints errors to stderr and
 // returns a command_status.
 int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id) WARN_UNUSED;
@@ -17,5 +24,10 @@ int run_request_submit(const struct command_line *line, struct session *session,
 // under "runs".
 int run_request_submit_parts(const struct command_line *line, struct session *session,
                              struct run_request *parts, size_t count) WARN_UNUSED;
+// Opens the zeroed session for the job of a `run` command, and builds its request, which borrows from
+// `options` and `arena`.
+int run_request_open(const struct command_line *line, struct session *session, struct run_options *options,
+                     struct arena *arena, struct run_request *ret_request) WARN_UNUSED;
+int run_backfill(const struct command_line *line) WARN_UNUSED; // `run --from`
 
 #endif

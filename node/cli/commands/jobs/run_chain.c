@@ -1,5 +1,6 @@
 #include "node/cli/commands/jobs/run_chain.h"
 
+#include "node/cli/client/chain_text.h"
 #include "node/cli/client/chain_view.h"
 #include "node/cli/client/changes.h"
 #include "node/cli/output/print.h"
@@ -19,7 +20,7 @@ struct follower {
     int64_t since_ms; // Unix time of the request
     struct chain_view view;
     struct hash_index shown;
-    json_t *steps;        // borrowed
+    json_t *steps;        // borrowed; NULL if nothing is shown
     uint64_t progress_ms; // monotonic time at which a step was last seen to end
     uint64_t busy_ms;     // or to be in progress
 };
@@ -78,7 +79,8 @@ static void show_steps(struct follower *follower, bool is_retry, bool is_last)
             continue;
         hash_index_put(&follower->shown, key, 1);
         follower->busy_ms = follower->progress_ms = clock_now_ms();
-        show_step(follower, row);
+        if (follower->steps)
+            show_step(follower, row);
     }
     fflush(stdout);
 }
@@ -102,25 +104,55 @@ int run_chain_check(struct client *client)
                                                                                     : COMMAND_DONE;
 }
 
+// Loads the view until the chain run has ended, or nothing has run for the lifetime of `request`.
+static int follow(struct follower *follower, struct client *client, const char *job,
+                  const struct ledger_root *root, const struct run_request *request)
+{
+    follower->progress_ms = follower->busy_ms = clock_now_ms();
+    for (;; changes_await(client, follower->progress_ms)) {
+        const bool has_answer = chain_view_load(&follower->view, client, job, root, true);
+        if (has_answer)
+            show_steps(follower, run_request_is_retry(request), false);
+        const bool is_stuck =
+            clock_now_ms() - follower->busy_ms > (uint64_t)(request->not_after_ms - request->not_before_ms);
+        if (!has_answer && (is_stuck || !client->is_truncated)) // else the network process is restarting
+            return chain_view_fail(client);
+        if (has_answer && (follower->view.chain.status || is_stuck))
+            return COMMAND_DONE;
+    }
+}
+
 int run_chain_follow(struct session *session, const struct control_run *first,
                      const struct run_request *request, json_t *document)
 {
+    const bool is_whole = first->step == CONTROL_STEP_CHAIN;
     CLEANUP(follower_deinit)
-    struct follower follower = {session->view.job, first->due_ms, .steps = json_array(),
-                                .progress_ms = clock_now_ms(), .busy_ms = clock_now_ms()};
-    struct client *client = &session->client;
+    struct follower follower = {is_whole ? "" : session->view.job, request->not_before_ms,
+                                .steps = json_array()};
     json_object_set_new(document, "chain", follower.steps);
-    for (;; changes_await(client, follower.progress_ms)) {
-        const bool has_answer = chain_view_load(&follower.view, client, follower.job, &first->root, true);
-        if (has_answer)
-            show_steps(&follower, run_request_is_retry(request), false);
-        const bool is_stuck =
-            clock_now_ms() - follower.busy_ms > (uint64_t)(request->not_after_ms - request->not_before_ms);
-        if (!has_answer && (is_stuck || !client->is_truncated)) // else the network process is restarting
-            return client_end(client) ? COMMAND_FAILED : print_failure("the agent has sent no chain run");
-        if (has_answer && (follower.view.chain.status || is_stuck))
-            break;
-    }
+    RETURN_IF_ERROR(follow(&follower, &session->client, is_whole ? first->job : session->view.job,
+                           &first->root, request));
     show_steps(&follower, run_request_is_retry(request), true);
     return show_outcome(&follower.view.chain, document);
+}
+
+int run_chain_await(struct client *client, const char *job, const struct ledger_root *root,
+                    const struct run_request *request, struct chain_view *ret_view)
+{
+    struct follower follower = {.job = ""};
+    const int status = follow(&follower, client, job, root, request);
+    hash_index_deinit(&follower.shown);
+    *ret_view = follower.view;
+    return status;
+}
+
+void run_chain_notice(struct session *session, const struct control_run *run)
+{
+    CLEANUP(chain_view_deinit) struct chain_view view = {0};
+    if (!chain_view_load(&view, &session->client, session->view.job, &run->root, false) ||
+        view.chain.status == run->status)
+        return;
+    AUTO_FREE char *summary = chain_text_summary(&view);
+    fflush(stdout);
+    print_notice("only --chain waits for the later steps; %s", summary);
 }

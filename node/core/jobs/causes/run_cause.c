@@ -20,6 +20,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/ledger/boot_cause.h"
+#include "node/ledger/cause_data.h"
 #include "node/ledger/ensure_cause.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
@@ -343,4 +344,15 @@ void cause_keep_runs(const struct trigger_sources *sources, struct job *job)
         const struct table_run_request *row = jobs_find_request(sources->jobs, &due->key.cause);
         due->needed_ms = event ? event->expires_ms : row ? row->body.not_after_ms : 0;
     }
+}
+
+bool cause_outlasts_success(struct trigger_sources *sources, const struct job *job, struct bytes record)
+{
+    CLEANUP(cause_data_deinit) struct cause_data cause = cause_data_of(record);
+    if (cause.data.size || cause.payload.size_bytes)
+        return true;
+    if (!job || !record.size)
+        return false;
+    completions_refresh(sources);
+    return job->spec.has_dependencies || completions_has_next_step(sources, job->name);
 }

@@ -90,4 +90,8 @@ int64_t cause_last_started_ms(const struct trigger_sources *sources, const struc
 // run request is valid, so that they stay in memory for as long.
 void cause_keep_runs(const struct trigger_sources *sources, struct job *job);
 
+// Returns true if a successful result must keep `record`, its event or request: `why` shows its data, or
+// `retry --again` may repeat this step of a chain. `job` may be NULL.
+bool cause_outlasts_success(struct trigger_sources *sources, const struct job *job, struct bytes record);
+
 #endif

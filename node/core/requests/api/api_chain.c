@@ -62,12 +62,27 @@ static void name_chain(const struct history_item *run, struct control_run *row)
         }
 }
 
+// Returns the latest run that has begun the chain run. That is `run`, unless it comes from `retry --again`.
+static const struct history_item *find_origin(const struct history *history, const struct history_item *run)
+{
+    const struct history_item *origin = NULL;
+    if (ledger_root_begins_with(&run->root, run->key.due_ms, &run->key.cause))
+        return run;
+    for (const struct history_item *row = history->items; row < history->items + history->count;
+         row += 1 + row->task_count)
+        if (strcmp(row->job, run->job) == 0 &&
+            ledger_root_begins_with(&row->root, row->key.due_ms, &row->key.cause) &&
+            (!origin || row->root.pass.at_ms > origin->root.pass.at_ms))
+            origin = row;
+    return origin ? origin : run;
+}
+
 static void reply_chain(struct api *api, const struct answer *answer, const struct chain_tally *tally)
 {
     struct api_row_texts texts;
     struct reason reason = tally->reason;
     struct control_run row = api_run_row(api, tally->first->runs[0].row, &texts);
-    name_chain(tally->first->runs[0].row, &row);
+    name_chain(find_origin(&answer->history, tally->first->runs[0].row), &row);
     if (tally->old_node)
         reason_append(&reason, reason_make(REASON_CHAIN_OLD_NODE, tally->old_node).packed);
     row.step = CONTROL_STEP_CHAIN;

@@ -8,6 +8,7 @@
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/fixed_delay.h"
 #include "node/core/jobs/job/jobs.h"
@@ -92,7 +93,8 @@ static void list_record(const struct table_record *record, struct bytes *list, s
 
 // Builds a reply with the job's signed definition. If `storage` is not NULL, the reply also lists the job's
 // pauses and conflicting versions, which are kept there.
-static struct control_reply build_signed_reply(const struct job *job, struct signed_records *storage)
+static struct control_reply build_signed_reply(const struct api *api, const struct job *job,
+                                               struct signed_records *storage)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB};
     struct control_job *out = &reply.is.job;
@@ -104,6 +106,9 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
                                 .conflict_total = job->row->conflict_count,
                                 .conflicts = storage ? storage->conflicts : NULL,
                                 .pauses = storage ? storage->pauses : NULL};
+    completions_refresh(api->ingest->sources);
+    out->has_next_step = completions_has_next_step(api->ingest->sources, job->name) &&
+                         !fleet_is_worker(api->fleet, &api->self->id);
     size_t free_bytes = ANSWER_LISTS_SIZE_MAX;
     for (const struct table_record *record = NULL;
          storage && (record = table_job_next_pause(job->row, record));)
@@ -207,7 +212,7 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
 
 void api_job_reply(struct api *api, const struct answer *answer, const struct job *job)
 {
-    reply_job(api, answer, job, build_signed_reply(job, NULL));
+    reply_job(api, answer, job, build_signed_reply(api, job, NULL));
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)
@@ -246,7 +251,7 @@ void api_job_changed_reply(struct api *api, uint64_t client, const char *name)
         reply_deleted(api, client, name);
         return;
     }
-    struct control_reply reply = build_signed_reply(job, NULL);
+    struct control_reply reply = build_signed_reply(api, job, NULL);
     reply.is.job.definition = (struct bytes){0};
     answer_reply(api->answers, client, &reply);
 }
@@ -262,7 +267,7 @@ static void reply_named(struct api *api, uint64_t client, const struct control_r
             reply_deleted(api, client, request->names[i]);
             continue;
         }
-        struct control_reply reply = build_signed_reply(job, &storage);
+        struct control_reply reply = build_signed_reply(api, job, &storage);
         answer_reply(api->answers, client, &reply);
     }
     answer_last(api->answers, client, 0, "%s", "");
@@ -276,7 +281,7 @@ static void reply_listeners(struct api *api, uint64_t client, const struct contr
         const struct job *job = api->jobs->by_index[i];
         if (!job || !job->row)
             continue;
-        struct control_reply reply = build_signed_reply(job, NULL);
+        struct control_reply reply = build_signed_reply(api, job, NULL);
         answer_reply(api->answers, client, &reply);
     }
     answer_finish_anyway(api->answers, answer);
@@ -318,7 +323,7 @@ void api_job_add_stream(struct api *api, struct answer *answer, const struct nod
 static void reply_details(struct api *api, struct answer *answer, const struct job *job)
 {
     struct signed_records storage;
-    struct control_reply reply = build_signed_reply(job, &storage);
+    struct control_reply reply = build_signed_reply(api, job, &storage);
     int64_t times_ms[CONTROL_NEXT_TIME_COUNT];
     size_t count = 0;
     for (int64_t due_ms = api_job_next_ms(api, job); due_ms && count < COUNT_OF(times_ms);

@@ -337,6 +337,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         why->is_retrying = run_reply_is_retrying(&row);
         why->is_manual_retry = control_run_is_retry(&row);
         why->cause = row.cause;
+        why->root = ledger_root_of(&row.root, row.count > 1 && row.has_due_time ? why->due_ms : 0);
         why->reason = row.reason;
         why->owner = row.owner;
         why->node = row.node;

@@ -32,7 +32,6 @@
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/ledger/attempt_table.h"
-#include "node/ledger/cause_data.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
@@ -139,13 +138,6 @@ static void keep_cause_record(const struct schedule *schedule, struct run *run)
     buffer_add(&run->cause_record, record.data, record.size);
 }
 
-// Returns true if `why` needs the cause in a successful result. One copy is enough for all shards.
-static bool shows_data(const struct run *run, struct bytes cause_record)
-{
-    CLEANUP(cause_data_deinit) struct cause_data cause = cause_data_of(cause_record);
-    return run->start.task.number <= 1 && (cause.data.size || cause.payload.size_bytes);
-}
-
 // Returns the part of the run's result that does not depend on how the run ends.
 static struct ledger_result result_of(const struct run *run, enum ledger_status status, const char *reason)
 {
@@ -190,7 +182,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
     result.files = ended->result.files;
     result.lists = ended->result.lists;
     result.list_tag = ended->result.list_tag;
-    if (status != LEDGER_OK || shows_data(run, buffer_view(&cause_record)))
+    if (status != LEDGER_OK || (run->start.task.number <= 1 && // one copy is enough for all shards
+                                cause_outlasts_success(schedule->sources, job, buffer_view(&cause_record))))
         result.cause_record = buffer_view(&cause_record);
     result.output_bytes = run->log.offset;
     result.log = run->log.last;

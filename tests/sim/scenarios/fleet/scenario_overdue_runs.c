@@ -31,6 +31,19 @@ static void pause_further_upstream_excuses_a_join(void **state)
     }
 }
 
+static void join_that_was_not_reached_has_no_default_deadline(void **state)
+{
+    (void)state;
+    struct sim *sim = staged_begin(1);
+    staged_define_minutely(sim, 1, (struct sim_job){0});
+    staged_define(sim, (struct sim_job){.name = "left", .waits = &AFTER_WORK});
+    staged_define(sim, (struct sim_job){.name = "right", .waits = &AFTER_WORK, .work = {"exit=1"}});
+    staged_define(sim, (struct sim_job){.name = "join", .waits = &AFTER_BRANCHES});
+    sim_run(sim, HOURS(27));
+    assert_false(staged_has_finding(sim->nodes[0], "join", REASON_OVERDUE_JOIN));
+    scenario_end(sim);
+}
+
 // A file changes on n2. n1 gets the result of `left` too, but will never have a task of `right`.
 static void join_after_a_file_change_is_owed_only_on_that_node(void **state)
 {
@@ -115,6 +128,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pause_further_upstream_excuses_a_join),
+        cmocka_unit_test(join_that_was_not_reached_has_no_default_deadline),
         cmocka_unit_test(join_after_a_file_change_is_owed_only_on_that_node),
         cmocka_unit_test(later_success_does_not_hide_a_hung_task),
         cmocka_unit_test(shutdown_does_not_restart_the_grace_of_a_task),

@@ -1,0 +1,159 @@
+# test_chain_runs.py - `runs --chain`, `cancel`, `retry`, backfills, `why` and `status` treat a chain run as a whole.
+import os
+import pathlib
+
+import fleet
+import fleet_case
+import released
+
+DAYS = ("--from", "2025-06-01T00:00:00Z", "--until", "2025-06-04T00:00:00Z")
+DIAMOND = {"first": "daily: '02:00', not_after: '2026-01-01T00:00'", "left": "after: {job: first}",
+           "right": "after: {job: first}, spread: shards 2", "merge": "after: {jobs: [left, right]}",
+           "sweep": "after: {job: merge, outcome: any}"}
+
+
+class ChainRuns(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+
+    def define(self, **jobs):
+        """Each job logs its inputs, sleeps if NAME.slow exists, and fails if NAME.bad or NAME.DAY does."""
+        script = ("echo $KATYDID_UPSTREAM_JOB $KATYDID_UPSTREAM_OUTCOME $KATYDID_UPSTREAM_RUNS $X >> @; "
+                  "[ ! -e @.slow ] || exec sleep 100; [ ! -e @.bad -a ! -e @.${KATYDID_ROOT_DUE%T*} ]")
+        self.node.run("apply", *fleet.USER, "-", stdin="katydid: 1\njobs:\n" + "".join(
+            f"  {name}: {{{keys}, shell: '{script.replace('@', self.fleet.path(name))}'}}\n" for name, keys in jobs.items()))
+
+    def toggle(self, *names):
+        for path in map(self.fleet.path, names):
+            if os.path.exists(path):
+                os.remove(path)
+            else:
+                pathlib.Path(path).touch()
+
+    def log(self, name):
+        path = pathlib.Path(self.fleet.path(name))
+        return path.read_text().splitlines() if path.exists() else []
+
+    def starts(self):
+        return "".join(str(len(self.log(name))) for name in DIAMOND)
+
+    def chains(self, name="first", *options):
+        return self.node.ask("runs", name, "--chain", *options)["items"]
+
+    def await_outcomes(self, *outcomes):
+        fleet.wait_until(lambda: tuple(chain["outcome"] for chain in self.chains()) == outcomes, 20, f"the chain runs are {outcomes}")
+
+    def test_failure_is_shown_and_continued(self):
+        self.define(**DIAMOND)
+        self.toggle("left.bad", "right.bad", "sweep.bad")
+        self.assertIn("chain run", self.node.run("run", "first", "--wait").stderr)
+        self.await_outcomes("failed")
+        chain = self.chains()[0]["run"][:8]
+        self.assertRegex(self.node.run("runs", "first", "--chain").stdout, chain + " +failed +ok +failed +failed +- +failed")
+        for command in (("status",), ("why", "first"), ("why", "merge"), ("runs", chain, "--chain")):
+            self.assertIn(f"`katydid retry {chain}`", self.node.run(*command, status=None).stdout)
+        self.assertRegex(self.node.run("graph").stdout, r"(?s)left.*- right.*- merge.*- sweep")
+        self.node.run("retry", "sweep", "--wait", status=fleet.FAILED)
+        self.assertEqual(self.log("sweep"), ["main/merge skipped -"] * 2)
+        self.toggle("left.bad", "right.bad")
+        self.assertEqual(self.node.ask("retry", "merge", "--wait", status=fleet.FAILED)["retried"], ["left", "right"])
+        self.toggle("sweep.bad")
+        self.assertEqual(self.node.ask("retry", chain, "--chain")["retried"], ["sweep"])
+        self.assertEqual(self.starts(), "12414")
+        self.assertEqual(*self.log("sweep")[2:])
+        self.assertEqual(self.chains("first", "--failed"), [])
+
+    def test_again_repeats_all_tasks_and_survives_a_failure(self):
+        self.define(**DIAMOND)
+        chain = self.node.ask("run", "first", "--chain", "--env", "X=7")["chain_run"]
+        self.assertIn("--again", self.node.run("retry", "right", status=fleet.FAILED).stderr)
+        self.toggle("right.bad")
+        self.node.run("retry", "right", "--again", "--chain", status=fleet.FAILED)
+        self.toggle("right.bad")
+        self.node.run("retry", chain, "--chain")
+        self.assertEqual((self.starts(), len(set(self.log("right")))), ("11623", 1))
+        self.assertEqual(self.node.ask("retry", chain, "--again", "--chain")["chain_run"], chain)
+        self.assertEqual((self.starts(), self.log("first")), ("22834", ["7", "7"]))
+
+    def test_step_added_later_on_every_node(self):
+        self.define(first=DIAMOND["first"], left=DIAMOND["left"])
+        self.toggle("first.bad", "late.bad")
+        chain = self.node.ask("run", "first", "--chain", status=fleet.FAILED)["chain_run"]
+        self.define(late="after: {job: left}, spread: all")
+        self.toggle("first.bad")
+        self.node.run("retry", "left", "--chain", status=fleet.FAILED)
+        self.assertEqual(self.chains(chain)[0]["run"], chain)
+        self.toggle("late.bad")
+        self.node.run("retry", chain, "--chain")
+        self.node.run("retry", "late", "--again", "--chain")
+        self.assertEqual(self.log("late"), self.log("late")[:1] * 3)
+
+    def test_cancel_spares_the_clean_up_and_other_chain_runs(self):
+        self.define(first=DIAMOND["first"], left=DIAMOND["left"], sweep="after: {job: left, outcome: any}")
+        self.toggle("left.slow")
+        chains = [self.node.ask("run", "first", "--wait")["run"] for _ in range(4)]
+        answer = self.node.ask("cancel", chains[0])["chain_runs"]
+        self.assertEqual(answer, [{"run": chains[0], "cancelled": ["left"], "clean_up": ["sweep"], "not_cancelled": []}])
+        self.await_outcomes(None, None, None, "cancelled")
+        step = fleet.wait_until(lambda: self.chains(chains[1])[0]["steps"][1]["run"], 20, "the next step starts")
+        self.node.run("cancel", step, "--chain", "--job", "first", status=fleet.FAILED)
+        self.node.run("cancel", step, "--chain")
+        self.node.run("cancel", "first")
+        self.await_outcomes(*["cancelled"] * 4)
+        self.assertEqual(len(self.log("sweep")), 4)
+        self.assertIn("its step in the chain run", self.node.run("history", "left").stdout)
+        self.toggle("left.slow")
+        self.node.run("retry", chains[3], "--chain")
+
+    def test_id_outlasts_a_failed_attempt(self):
+        self.node.add("first", "--retry", "1", "--shell", "[ $KATYDID_ATTEMPT = 2 ]")
+        self.node.add("next", "--after", "first", "--", "sleep", "100")
+        self.node.run("run", "first", "--wait")
+        chain = self.chains()[0]["run"]
+        for command in (("runs", chain, "--chain"), ("cancel", chain)):
+            self.assertEqual(self.node.run(*command).stderr, "")
+        self.await_outcomes("cancelled")
+        self.node.run("set", "next", "--", "true")
+        self.node.run("retry", chain, "--chain")
+
+    def test_cancel_names_a_step_beyond_the_key(self):
+        self.node.add("first", "--", "true")
+        self.node.add("other/next", "--after", "main/first", "--", "sleep", "100")
+        key = self.node.operator("ann", "--namespace", "main", "--user", fleet.LOGIN)
+        self.node.run("run", "first", "--wait")
+        answer = self.node.ask("cancel", "first", "--operator", key, status=fleet.PARTIAL)
+        self.assertEqual(answer["chain_runs"][0]["not_cancelled"], ["other/next"])
+        self.node.run("cancel", "other/next")
+
+    @released.may_join
+    def test_cancel_reaches_a_step_on_an_old_node(self):
+        self.fleet.join("old", self.node, binary=released.binary("1.1.0"))
+        self.define(first="node: one", left="after: {job: first}, node: old")
+        self.toggle("left.slow")
+        chain = self.node.ask("run", "first", "--wait")["run"]
+        fleet.wait_until(lambda: self.log("left") and self.chains()[0]["steps"][1]["run"], 30, "the step runs")
+        self.assertIn("node old is older", self.node.run("cancel", chain).stderr)
+        self.await_outcomes("cancelled")
+
+    def test_backfill_continues_the_day_that_failed(self):
+        self.define(**DIAMOND)
+        self.toggle("left.2025-06-02")
+        self.assertRegex(self.node.run("run", "first", *DAYS, "--wait", status=fleet.FAILED).stderr, "2025-06-02.*step left")
+        self.toggle("left.2025-06-02")
+        answer = self.node.ask("run", "first", *DAYS, "--missing", "--chain")
+        self.assertEqual([day["retried"] for day in answer["incomplete"]], [["left"]])
+        self.assertEqual(self.starts(), "34634")
+        self.assertIn("nothing is missing", self.node.run("run", "first", *DAYS, "--missing").stderr)
+
+    def test_serial_chain_is_refused_where_it_cannot_hold(self):
+        self.node.add("first", "--serial-chain", "--", "true")
+        self.assertIn("serial_chain: yes", self.node.run("export").stdout)
+        self.fleet.join("device", self.node, "--worker", start=False)
+        for option in ("--spread=all", "--max-parallel=2", "--busy=allow", "--busy=replace", "--restart=always", "--after=other", "--node=device"):
+            answer = self.node.run("set", "first", option, status=None)
+            self.assertTrue(answer.returncode and "serial" in answer.stderr, answer)
+        self.node.run("set", "first", "--unset", "serial-chain", "--spread=all")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
