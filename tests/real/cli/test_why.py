@@ -115,20 +115,21 @@ class WhatJobsWaitFor(fleet_case.FleetCase):
         failed = self.break_a()
         for time in ((), (failed["due"],), (failed["ended"],)):
             output = self.one.run("why", "b", *time).stdout
-            self.assertIn("b did not run: upstream job a failed at ", output)
+            self.assertIn("upstream job a failed at ", output)
             self.assertIn("(exit 1); b runs only if it succeeds", output)
             reported = self.one.ask("why", "b", *time)
-            self.assertEqual((reported["is_due"], reported["outcome"]), (False, None))
             self.assertEqual((reported["upstream"]["job"], reported["upstream"]["outcome"]), ("a", "failed"))
             self.assertEqual(reported["upstream"]["ended"], failed["ended"])
-            self.assertIn("upstream job a failed", reported["reason"])
+            self.assertIsNone(reported["run"])
+        reported = self.one.ask("why", "b")
+        self.assertEqual((reported["outcome"], reported["chain_run"]["outcome"]), ("skipped", "failed"))
 
     def test_why_explains_job_that_has_not_run_since(self):
         row = self.wait_for_b()
         self.break_a()
         output = self.one.run("why", "b").stdout
-        self.assertTrue(output.startswith("ok"), output)
-        self.assertIn("since then: upstream job a failed at ", output)
+        self.assertTrue(output.startswith("skipped: not triggered"), output)
+        self.assertIn("upstream job a failed at ", output)
         reported = self.one.ask("why", "b", row["due"])
         self.assertEqual((reported["outcome"], reported["upstream"]), ("ok", None))
 

@@ -323,9 +323,14 @@ static void print_health(const struct inquiry *inquiry)
         wrap_format("not healthy: %s", local_time_reason(inquiry->zone.zone, problem, inquiry->now_ms).text);
 }
 
+static bool is_unreached(const struct control_why *why)
+{
+    return reason_code(why->reason) == REASON_UPSTREAM_TASK_NOT_OK;
+}
+
 static void print_chain(const struct inquiry *inquiry)
 {
-    if (reason_code(inquiry->why.reason) != REASON_UPSTREAM_TASK_NOT_OK || !inquiry->chain.count)
+    if (!is_unreached(&inquiry->why) || !inquiry->chain.count)
         print_join(inquiry);
     if (!inquiry->chain.count)
         return;
@@ -350,8 +355,8 @@ static void print_screen(const struct client *client, const struct inquiry *inqu
     if (!why->is_due && reason_code(why->reason) != REASON_WHY_NOT_DUE)
         wrap_format("%s", local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms).text);
     if (why->is_due && inquiry->upstream.is_found)
-        wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
-                    RUNS_WHEN[inquiry->upstream.wanted]);
+        wrap_format("%s%s; %s runs %s", is_unreached(why) ? "" : "since then: ", upstream_text(inquiry).text,
+                    name_short_job(why->job), RUNS_WHEN[inquiry->upstream.wanted]);
     print_chain(inquiry);
     print_health(inquiry);
     task_rows_print(&inquiry->tasks);
@@ -482,7 +487,7 @@ static int query_and_print(struct client *client, const struct control_request *
         return client_end(client);
     find_queue_entry(client, inquiry);
     find_chain(client, inquiry);
-    if (inquiry->why.is_due &&
+    if (inquiry->why.is_due && !is_unreached(&inquiry->why) &&
         (inquiry->has_time || upstream_time_ms(&inquiry->upstream) <= inquiry->why.due_ms))
         inquiry->upstream.is_found = false;
     if (inquiry->why.is_due && inquiry->has_time)

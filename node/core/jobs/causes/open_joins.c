@@ -262,7 +262,8 @@ static void update_wait(const struct pass *pass)
         at--;
     for (join->since_ms = 0; !join->since_ms && at < join->count; at++) {
         const struct join_key *key = &join->keys[at];
-        if (key->state != JOIN_WAITING || key->unreached || (!key->is_own && is_foreign(pass, key)) ||
+        if (key->state != JOIN_WAITING || (key->unreached && !pass->job->spec.expect_within_ms) ||
+            (!key->is_own && is_foreign(pass, key)) ||
             !find_awaited(pass->sources, &pass->of, key, &join->awaited))
             continue;
         join->since_ms = key->opened_ms;

@@ -352,10 +352,6 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
     if (skip->status == LEDGER_SKIPPED && skip->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
         add_skipped(&ON_DEMAND(OWN(job, outcomes))->facts, skip->count == 1 ? skipped_ms : first_ms,
                     skipped_ms, skip->reason);
-    // The chain run answers for a step that it did not reach, unless the job has a deadline of its own.
-    if (!job->spec.expect_within_ms &&
-        (reason_find(skip->reason, REASON_STEP_BLOCKED) || reason_find(skip->reason, REASON_STEP_NOT_TAKEN)))
-        serve(&ON_DEMAND(OWN(job, outcomes))->facts, skipped_ms);
 }
 
 // --- each node's tasks ---
