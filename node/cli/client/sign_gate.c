@@ -58,7 +58,7 @@ bool gate_warn(const struct gate_origin *origin)
     return gate_has_doubt(origin);
 }
 
-static bool is_accepted(const struct command_line *line, const struct gate_origin *origin)
+bool gate_is_accepted(const struct command_line *line, const struct gate_origin *origin)
 {
     const struct print_text id = print_hex(&origin->id, sizeof origin->id);
     const char *typed;
@@ -69,19 +69,24 @@ static bool is_accepted(const struct command_line *line, const struct gate_origi
     return origin->is_named;
 }
 
-int gate_pass(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
+bool gate_confirm(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
 {
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
     if (!gate_warn(origin) && !origin->is_adopted)
-        return COMMAND_DONE;
+        return true;
     if (origin->is_adopted)
         print_notice("taking over from %s, by %s%s", origin->subject, origin->author,
                      content.size ? "; your key signs this:" : "");
     terminal_escape(content, TERMINAL_MANY_LINES, &escaped);
     if (escaped.size)
         fwrite(escaped.data, 1, escaped.size, stderr);
-    if (!gate_has_doubt(origin) || command_line_has(line, "dry-run") || is_accepted(line, origin) ||
-        gate_ask("sign this with your key?"))
+    return !gate_has_doubt(origin) || command_line_has(line, "dry-run") || gate_is_accepted(line, origin) ||
+           gate_ask("sign this with your key?");
+}
+
+int gate_pass(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
+{
+    if (gate_confirm(line, origin, content))
         return COMMAND_DONE;
     return print_failure(
         "%s was not signed again; if it is what you want, pass --accept %s on the command line",

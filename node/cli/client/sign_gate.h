@@ -35,13 +35,17 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
 
 // Returns true if signing content from `origin` needs a confirmation.
 bool gate_has_doubt(const struct gate_origin *origin);
+// Returns true if the command line confirms `origin`.
+bool gate_is_accepted(const struct command_line *line, const struct gate_origin *origin);
 // Prints the doubts about `origin` to stderr. Returns false if there are none.
 bool gate_warn(const struct gate_origin *origin);
 // Returns COMMAND_DONE if content from `origin` may be signed, or with --dry-run. Otherwise prints an error
 // and returns COMMAND_FAILED. `content` is lines of text, which are escaped and shown if there is a doubt.
 int gate_pass(const struct command_line *line, const struct gate_origin *origin,
               struct bytes content) WARN_UNUSED;
-// The same, with the job that would be signed as the content.
+// The same without the error, for a command that cannot be repeated. Returns true if it may sign.
+bool gate_confirm(const struct command_line *line, const struct gate_origin *origin, struct bytes content);
+// Like gate_pass(), with the job that would be signed as the content.
 int gate_pass_job(const struct command_line *line, const struct gate_origin *origin,
                   const struct definition *definition) WARN_UNUSED;
 

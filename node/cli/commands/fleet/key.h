@@ -6,6 +6,7 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_KEY_H
 #define NODE_CLI_COMMANDS_FLEET_KEY_H
 
+#include "crdt/job_table.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/command_line_parser.h"
@@ -54,11 +55,15 @@ int key_put_setting(const struct command_line *line, const char *key, const char
 
 // Adds to the session the entries that list the records of `key` that are in effect. They must directly
 // precede a grant that changes the key's scope; unlisted records outside the new scope become invalid.
-int key_sign_kept(const struct command_line *line, struct session *session, struct key_root *root,
-                  const struct public_key *key) WARN_UNUSED;
-// Deletes, with the user's operator key, the jobs and secrets whose names `key` has used up. Call it before
-// listing the key's records. A failure is only printed, because it must not prevent a revocation.
-void key_replace_crafted(const struct command_line *line, struct session *session, const struct node_id *key);
+int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key) WARN_UNUSED;
+
+// Initializes `ret_table` with the first few records by which `key` has used up names. Call it before the
+// revocation or grant that voids them. A failure is only printed.
+void key_load_crafted(const struct session *session, const struct node_id *key, struct table *ret_table);
+// Offers to delete the jobs in `table` with the user's operator key. It may ask, so call it after the
+// revocation or grant. A failure or refusal is only printed.
+void key_replace_crafted(const struct command_line *line, struct session *session, const struct node_id *key,
+                         const struct table *table);
 
 // Returns what a key with this scope may do, as words that follow "may". The caller frees the text.
 char *key_describe_scope(const struct scope *scope);

@@ -137,13 +137,11 @@ static void warn_if_expelled(const struct session *session)
             "this node was expelled, so no other node learns of this; repeat it on those that remain");
 }
 
-int key_sign_kept(const struct command_line *line, struct session *session, struct key_root *root,
-                  const struct public_key *key)
+int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
 {
     const struct node_id id = node_id_of(key);
     struct revocation list = {0};
     RETURN_IF_ERROR(check_view(session));
-    key_replace_crafted(line, session, &id);
     int status = revocation_gather(&session->client, &id, &list);
     if (status == COMMAND_DONE)
         revocation_sign(&list, key, root, session, true);
@@ -319,10 +317,11 @@ static int adopt_secret(struct revoking *revoking, struct table_job *entry)
         struct secret secret = page->secret;
         secret.version++;
         secret.stamp = stamp;
-        if (table_record_is_sibling(page->record, entry->active))
-            RETURN_IF_ERROR(sign_secret(
-                &revoking->session.signer, &secret,
-                add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1)));
+        if (!table_record_is_sibling(page->record, entry->active))
+            continue;
+        struct buffer record = {0};
+        RETURN_IF_ERROR(sign_secret(&revoking->session.signer, &secret, &record));
+        *add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets)) = record;
     }
     return COMMAND_DONE;
 }
@@ -363,13 +362,12 @@ static int collect_secrets(struct revoking *revoking)
         struct gate_origin origin = secrets_origin(session, entry);
         if (revoking->adopts && !prepare_origin(revoking, &origin))
             continue;
-        if (revoking->adopts && gate_pass(session->signer.line, &origin, (struct bytes){0})) {
+        if (revoking->adopts &&
+            (gate_pass(session->signer.line, &origin, (struct bytes){0}) || adopt_secret(revoking, entry))) {
             revoking->has_refusal = true;
             continue;
         }
         json_array_append_new(revoking->secrets, document_text(name.text));
-        if (revoking->adopts)
-            RETURN_IF_ERROR(adopt_secret(revoking, entry));
     }
     return COMMAND_DONE;
 }
@@ -447,12 +445,15 @@ static int put_revocation(const struct command_line *line, struct revoking *revo
 {
     struct session *session = &revoking->session;
     const size_t first = session->record_count;
-    key_replace_crafted(line, session, &revoking->id);
+    CLEANUP(table_deinit) struct table crafted = {0};
+    key_load_crafted(session, &revoking->id, &crafted);
     RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
     const int status = put_records(session, first, session->record_count - first);
     while (session->record_count > first)
         buffer_deinit(&session->records[--session->record_count]);
+    if (status == COMMAND_DONE)
+        key_replace_crafted(line, session, &revoking->id, &crafted);
     return status;
 }
 
