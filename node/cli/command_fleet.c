@@ -207,7 +207,7 @@ static const struct command_option KEY[] = {
          "revoke: do it on a worker, although the key's jobs and nodes that it does not know become void"},
     {"head", "ENTRY",
      .help = "rotate: the last entry of `key log` that is yours; later ones and other branches become void",
-     .default_text = "the last, if you confirm it"},
+     .default_text = "the last"},
     {"keep", "ENTRY", .help = "rotate: sign this entry again, which --head would void",
      .is_repeatable = true},
     {"root", "FILE", .help = "grant, revoke: the root key; rotate: the recovery key",

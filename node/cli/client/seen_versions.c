@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -202,6 +203,13 @@ uint64_t seen_key_of_successor(const struct hash *entry)
     return seen_key(SEEN_SUCCESSOR, "", print_hex(entry, HASH_SIZE).text);
 }
 
+uint64_t seen_key_of_own_entry(struct bytes record)
+{
+    struct hash hash;
+    crypto_generichash(hash.b, HASH_SIZE, record.data, record.size, NULL, 0);
+    return seen_key(SEEN_OWN_ENTRY, "", print_hex(&hash, HASH_SIZE).text);
+}
+
 void seen_add_record(struct seen_versions *seen, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -216,7 +224,10 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
         seen_add_node(seen, &id, &envelope.signer, node.serial, node.is_expelled);
     } else if (envelope.kind == ENVELOPE_AUTHORITY &&
                !authority_entry_decode(envelope.body, &arena, &entry)) {
-        seen_raise(seen, seen_key_of_successor(&entry.previous), 1);
+        const uint64_t own = seen_key_of_own_entry(record), parent = seen_key_of_successor(&entry.previous);
+        if (!seen_get(seen, own))
+            seen_raise(seen, parent, seen_get(seen, parent) + 1);
+        seen_raise(seen, own, 1);
         if (entry.change != AUTHORITY_REVOKE || entry.revoke.more)
             return;
         const struct node_id id = node_id_of(&entry.revoke.key);

@@ -21,13 +21,14 @@ enum seen_kind { // the numbers are part of the file's format
     // last became the holder.
     SEEN_HOLDER = 7,
     SEEN_EXPULSION = 8, // by node and signer; the mark is 1
-    SEEN_SUCCESSOR =
-        9,           // by the id of an authority entry after which the user has signed another; the mark is 1
-    SEEN_FETCH = 10, // by job and the real path of a folder that `fetch` has created for it; the mark is 1
+    SEEN_SUCCESSOR = 9, // by the id of an authority entry; counts its children that the user has signed
+    SEEN_FETCH = 10,    // by job and the real path of a folder that `fetch` has created for it; the mark is 1
     // By name, the highest incarnation that the user has signed, even if no agent has confirmed the record
     SEEN_OWN_JOB = 11,
     SEEN_OWN_SECRET = 12,
     SEEN_PINNED_RUN = 13, // a manual run that names its nodes, other than a retry
+    SEEN_OWN_ENTRY = 14,  // by an authority entry that the user has signed; the mark is 1
+    SEEN_WAIVED = 15,     // by the key of a SEEN_OWN_JOB or _SECRET, the mark that the user has declared lost
 };
 
 struct seen_versions;
@@ -43,6 +44,7 @@ void seen_close(struct seen_versions *seen);
 uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
 uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id);
 uint64_t seen_key_of_successor(const struct hash *entry);
+uint64_t seen_key_of_own_entry(struct bytes record);
 uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer);
 
 // Returns the mark as it was at seen_open(), or 0 if there is none.

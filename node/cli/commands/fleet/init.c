@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/key.h"
@@ -187,6 +188,10 @@ static int save_user_keys(const struct setup *setup)
         AUTO_FREE char *path = keystore_path(setup->keys, FILES[i]);
         RETURN_IF_ERROR(keystore_save(path, keys[i], setup->passphrase));
     }
+    struct seen_versions *seen = seen_open(setup->keys);
+    for (size_t i = 0; i < setup->head.number; i++)
+        seen_add_record(seen, buffer_view(&setup->authority[i]));
+    seen_close(seen);
     return COMMAND_DONE;
 }
 

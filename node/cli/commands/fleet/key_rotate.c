@@ -73,12 +73,51 @@ static void print_entries(const json_t *rows, FILE *out)
     grid_print(&grid, out);
 }
 
+static bool is_own(const struct trust *trust, const struct authority_log_entry *entry)
+{
+    return seen_get(trust->seen, seen_key_of_own_entry(buffer_view(&entry->envelope))) != 0;
+}
+
+// Returns the number of the user's last checkpoint up to `entry`, or 0. With `is_recovery`, only one that
+// replaced the recovery key counts, because that key's thief can sign checkpoints too.
+static uint64_t find_reviewed(const struct trust *trust, const struct authority_log_entry *entry,
+                              bool is_recovery)
+{
+    for (; entry; entry = entry->previous)
+        if (entry == entry->checkpoint && is_own(trust, entry) &&
+            !(is_recovery && public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery)))
+            return entry->number;
+    return 0;
+}
+
+// Warns and returns true if the log lacks an entry that the user has signed since their last checkpoint.
+static bool warn_of_missing(const struct trust *trust)
+{
+    const struct authority_log *log = &trust->log;
+    for (size_t i = authority_log_index_of(log, find_reviewed(trust, log->checkpoint, false));
+         i < log->entry_count; i++) {
+        const struct authority_log_entry *parent = log->entries[i];
+        uint64_t missing = seen_get(trust->seen, seen_key_of_successor(&parent->id.hash));
+        for (size_t k = i + 1; missing && k < log->entry_count; k++)
+            missing -= log->entries[k]->previous == parent && is_own(trust, log->entries[k]);
+        if (!missing)
+            continue;
+        print_notice(
+            "warning: the agent lacks a change that you signed after entry %llu, and `key rotate` here "
+            "would undo it; use a node that has it",
+            (unsigned long long)parent->number);
+        return true;
+    }
+    return false;
+}
+
 int key_log(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open(line, &session));
     json_auto_t *rows = list_entries(&session, 0);
     RESULT_SHOW(json_incref(rows), print_entries(rows, stdout));
+    warn_of_missing(&session.trust);
     for (size_t i = 0; i < session.trust.log.entry_count; i++) {
         if (!root_keys_is_unreviewed(&session.trust.log, session.trust.log.entries[i]))
             continue;
@@ -117,7 +156,8 @@ struct rotation {
     char *signer_path, *path;
     char *pending_path; // holds the successor until the fleet has accepted it
     const struct authority_log_entry *accepted;
-    uint64_t review_number; // the first entry that no earlier checkpoint has accepted
+    uint64_t review_number; // the first entry that the user has to review
+    bool lacks_own;         // the agent does not show an entry that the user has signed
 };
 
 static void rotation_deinit(struct rotation *rotation)
@@ -219,7 +259,9 @@ static int select_accepted(const struct command_line *line, struct rotation *rot
         rotation->accepted = log->chain[log->chain_count - 1];
     rotation->signer.number = rotation->accepted->number;
     rotation->signer.previous = rotation->accepted->id.hash;
-    rotation->review_number = rotation->accepted->checkpoint ? rotation->accepted->checkpoint->number + 1 : 1;
+    rotation->review_number =
+        find_reviewed(&rotation->session.trust, rotation->accepted, rotation->is_recovery) + 1;
+    rotation->lacks_own = warn_of_missing(&rotation->session.trust);
     return COMMAND_DONE;
 }
 
@@ -294,23 +336,25 @@ static int try_entries(struct session *session)
                    : COMMAND_DONE;
 }
 
-// Without --head, the agent decides which entries become final: it can add a thief's, and hide the user's.
+// The agent can hide the user's entries. Without --head, it can also have a thief's accepted.
 static int pass_accepted(const struct command_line *line, struct rotation *rotation)
 {
     const struct authority_log_entry *head = rotation->accepted;
-    struct gate_origin origin = {.author = "a root key", .id = head->id, .is_unproven = true};
-    if (command_line_has(line, "head"))
+    struct gate_origin origin = {.author = "a root key", .id = head->id, .is_outdated = rotation->lacks_own};
+    if (!command_line_has(line, "head"))
+        for (const struct authority_log_entry *at = head; at && at->number >= rotation->review_number;
+             at = at->previous)
+            origin.is_unproven |= !is_own(&rotation->session.trust, at);
+    if (!gate_has_doubt(&origin))
         return COMMAND_DONE;
-    origin.is_outdated = seen_get(rotation->session.trust.seen, seen_key_of_successor(&head->id.hash)) != 0;
     snprintf(origin.subject, sizeof origin.subject, "the log up to entry %llu",
              (unsigned long long)head->number);
     json_auto_t *rows = list_entries(&rotation->session, MIN_OF(rotation->review_number, head->number));
     json_array_remove(rows, json_array_size(rows) - 1); // the new checkpoint
     print_entries(rows, stderr);
-    return gate_pass(
-        line, &origin,
-        bytes_of_text(
-            "The valid entries above stay, and all others become void. If one is not yours, use --head.\n"));
+    return gate_pass(line, &origin,
+                     bytes_of_text("The valid entries above stay, as do those before them; later ones and "
+                                   "other branches become void. If one is not yours, use --head.\n"));
 }
 
 // ---- the command ----
