@@ -242,6 +242,30 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
     return require_labels(job, &scope->labels, arena, &definition->where);
 }
 
+// Refuses a version that a later incarnation, which the user has signed, would replace if a host submitted
+// it. Never asks, because `key revoke --adopt` must not wait.
+static int check_withheld(const struct signer *signer, uint64_t key, const char *name, const char *remover)
+{
+    struct seen_versions *seen = signer->trust->seen;
+    const uint64_t own = seen_get(seen, key);
+    const uint64_t waiver = seen_key(SEEN_WAIVED, "", print_format("%llu", (unsigned long long)key).text);
+    struct gate_origin origin = {0};
+    bytes_store(key + own, origin.id.hash.b, sizeof key);
+    print_notice(
+        "warning: you have removed and added %s, but the agent lacks those records, which would outrank "
+        "this change; `katydid %s %s` outranks them",
+        name, remover, name);
+    if (own <= seen_get(seen, waiver) || !signer->line || command_line_has(signer->line, "dry-run"))
+        return COMMAND_DONE;
+    if (!gate_is_accepted(signer->line, &origin))
+        return print_failure(
+            "%s was not signed; use another node, or remove it first. If those records are lost, as "
+            "after a restore, pass --accept %s once to `set`, `apply` or `secret set`",
+            name, print_hex(&origin.id, sizeof key).text);
+    seen_raise(seen, waiver, own);
+    return COMMAND_DONE;
+}
+
 // Checks and remembers the incarnation of a record that is about to be signed, and raises that of a deletion.
 static int pass_incarnation(const struct signer *signer, enum seen_kind kind, const char *namespace_name,
                             const char *name, uint64_t *incarnation)
@@ -256,6 +280,9 @@ static int pass_incarnation(const struct signer *signer, enum seen_kind kind, co
             name_short_job(full));
     if (!incarnation_exists(*incarnation))
         *incarnation = MAX_OF(*incarnation, own + incarnation_exists(own));
+    else if (own > *incarnation + 1) // a failed `rm` alone hides no other content
+        RETURN_IF_ERROR(
+            check_withheld(signer, key, name_short_job(full), kind == SEEN_OWN_JOB ? "rm" : "secret rm"));
     if (!transient_is_job(name) && !(signer->line && command_line_has(signer->line, "dry-run")))
         seen_raise(signer->trust->seen, key, *incarnation);
     return COMMAND_DONE;

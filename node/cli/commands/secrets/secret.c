@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 
 #include "crdt/scope_match.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
@@ -123,6 +124,20 @@ static int list(struct secret_command *command)
 
 // ---- secret rm ----
 
+static uint64_t incarnation_of(const struct secret_command *command)
+{
+    return command->entry ? command->entry->incarnation : 0;
+}
+
+// Returns true if the user has signed a later incarnation than the agent shows, which a host could still
+// submit.
+static bool is_withheld(const struct secret_command *command)
+{
+    return incarnation_of(command) <
+           seen_get(command->session.trust.seen,
+                    seen_key(SEEN_OWN_SECRET, command->namespace_name, command->name));
+}
+
 static int remove_secret(struct secret_command *command)
 {
     struct session *session = &command->session;
@@ -135,7 +150,7 @@ static int remove_secret(struct secret_command *command)
         return print_failure(
             "secret %s is used by %s, whose runs would be denied; add --yes to delete it anyway", name,
             job_names);
-    struct removal removal = {.incarnation = command->entry->incarnation + 1,
+    struct removal removal = {.incarnation = (incarnation_of(command) | 1) + 1,
                               .stamp = sign_stamp(&session->signer),
                               .is_secret = true};
     memcpy(removal.namespace_name, command->namespace_name, NAME_SIZE);
@@ -156,7 +171,7 @@ static const struct subcommand {
     size_t name_count_min, name_count_max;
     const char *options; // comma-separated
 } SUBCOMMANDS[] = {
-    {"set", "set NAME", secret_set, 1, 1, "node,where,all,workers,from-file,yes"},
+    {"set", "set NAME", secret_set, 1, 1, "node,where,all,workers,from-file,yes,accept"},
     {"list", "list", list, 0, 0, ""},
     {"rm", "rm NAME", remove_secret, 1, 1, "yes"},
     {"sync", "sync [NAME]", secret_sync, 0, 1, "node,where,all,workers,yes,accept"},
@@ -221,7 +236,9 @@ static int run(const struct subcommand *subcommand, struct secret_command *comma
     RETURN_IF_ERROR(secrets_load(session, &command->secrets));
     if (namespace_name)
         command->entry = table_find_secret(&command->secrets.table, namespace_name, command->name);
-    if (namespace_name && subcommand->run != secret_set && !(command->entry && command->entry->active))
+    const bool may_be_absent =
+        subcommand->run == secret_set || (subcommand->run == remove_secret && is_withheld(command));
+    if (namespace_name && !may_be_absent && !(command->entry && command->entry->active))
         return fail_unknown(command);
     return subcommand->run(command);
 }
