@@ -176,7 +176,7 @@ int attacker_sign_secret(int argc, char **argv)
                                            .ephemeral_key = {{1}}};
     struct secret secret = {.namespace_name = "lab",
                             .name = "TOKEN",
-                            .incarnation = 1,
+                            .incarnation = getenv("ATTACKER_LAST_INCARNATION") ? INT64_MAX : 1,
                             .version = 1,
                             .stamp = stamp_of_wall_ms(clock_wall_ms()),
                             .authority_number = strtoull(argv[2], NULL, 10),

@@ -117,7 +117,7 @@ class RootKeys(Desk):
     def test_use_behind_the_owners_back_is_void_and_reported(self):
         two = self.fleet.join("two", self.one, start=False)
         self.add_beat()
-        self.one.run("key", "revoke", "root-key", *ACCEPT, "--root", self.recovery)
+        self.one.run("key", "revoke", "root-key", "--root", self.recovery)
         self.one.stop()
         two.start()
         thief = self.grant_thief(two)

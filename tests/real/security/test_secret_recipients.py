@@ -5,6 +5,7 @@ import subprocess
 import fleet
 import fleet_case
 import needs
+import network
 
 
 @needs.attacker
@@ -38,6 +39,15 @@ class Recipients(fleet_case.FleetCase):
         errors = self.node.run("secret", "sync", "--yes", status=None).stderr
         self.assert_needs_choice()
         self.assertIn("only with the key that set it", errors)
+
+    def test_crafted_record_does_not_widen_a_selection(self):
+        node, bench, path = self.node, self.fleet.join("bench", self.node, start=False), self.fleet.path("record")
+        node.run("secret", "set", "lab/TOKEN", "--node", "nas", stdin="value")
+        for words in (("sign-secret", path, self.bob, str(node.status()["authority_number"]), self.bob, bench.directory),
+                      ("push", bench.directory, f"{node.address}:{network.PORT}", path)):
+            subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, "ATTACKER_LAST_INCARNATION": "1"}, timeout=120, check=True)
+        self.assertEqual(node.ask("key", "revoke", "bob", "--accept", "all")["rotate"], ["lab/TOKEN"])
+        self.assertEqual(node.ask("secret", "set", "lab/TOKEN", stdin="new")["nodes"], ["nas"])
 
     def test_deletion_does_not_widen_a_selection(self):
         self.fleet.join("bench", self.node, "--label", "site=lab", start=False)

@@ -277,17 +277,45 @@ class Gate(fleet_case.FleetCase):
                 subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, **variables}, check=True, capture_output=True)
 
         push(bob, ATTACKER_LAST_INCARNATION="1")
-        node.run("key", "revoke", "bob")
+        node.run("key", "revoke", "bob", "--accept", "all")
         push(os.path.join(self.fleet.keys, "operator.key"))
         node.run("show", "old", status=fleet.NOT_FOUND)
         node.add("old", "--", "true")
         node.run("run", "old", "--on", "one", "--wait")
+        push(node.operator("carl"), ATTACKER_LAST_INCARNATION="1")
+        self.assertIn("rm main/old", node.run("key", "revoke", "carl").stderr)
+        node.run("show", "old")  # nothing is deleted unasked
 
     def test_rotation_shows_what_it_accepts(self):
-        self.node.operator("bob")
+        thief = "--keys", shutil.copytree(self.fleet.keys, self.fleet.path("stolen"))
+        self.node.operator("bob", *thief)
         accept = self.refused("bob", "key", "rotate", "root")
-        self.node.operator("carl")
+        self.node.operator("carl", *thief)
+        self.node.run(*thief, "key", "rotate", "root")
         self.node.run("key", "rotate", "root", *self.refused("bob carl", "key", "rotate", "root", *accept))
+        self.node.run("key", "rotate", "root")
+        self.refused("bob carl", "key", "rotate", "recovery")
+
+    def test_rotation_notices_a_hidden_entry(self):
+        node = self.node
+        node.operator("guest")
+        node.operator("bob")
+        rotate = "key", "rotate", "root", "--head", re.findall(r"\b[0-9a-f]{16}\b", node.run("key", "log").stdout)[-1]
+        self.hide("key grant guest --namespace lab")
+        self.refused("lacks", *rotate)
+        node.run("key", "revoke", "bob")  # takes the place of the hidden entry
+        self.assertIn("lacks", node.run("key", "log").stderr)
+        node.run(*rotate[:3], *self.refused("lacks", *rotate[:3]))
+        self.assertNotIn("lacks", node.run("key", "log").stderr)
+
+    def test_edit_below_a_withheld_add(self):
+        node, edit = self.node, self.node.run("export").stdout.replace("first", "edited")
+        self.hide("rm job", lambda: node.add("job", "--", "true"), "secret set pw", "secret rm pw", "secret set pw")
+        node.run("apply", "-", *self.refused("outrank", "apply", "-", stdin=edit), stdin=edit)
+        node.run("set", "job", "--note", "x")
+        self.refused("outrank", "secret", "set", "pw", "--all", stdin="value")
+        node.run("secret", "rm", "pw")
+        node.run("secret", "set", "pw", stdin="value")
 
     def test_agent_cannot_raise_the_incarnation(self):
         requests = []
