@@ -49,8 +49,8 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
 // Ends the wait for this root without a record, because a run in a later pass takes its place.
 void joins_supersede(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                      const struct ledger_root *root);
-// Notes a skip record of a join, in case it says that its chain run has not reached it. Such a key is never
-// overdue, and its end fires nothing.
+// Notes a skip record of a join, in case it says that its chain run has not reached it. Such a key has no
+// default deadline, and its end fires nothing.
 void joins_note_unreached(struct trigger_sources *sources, const struct ledger_skip *skip);
 bool joins_is_open(const struct join_key *key, const struct definition_trigger *trigger);
 // Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
