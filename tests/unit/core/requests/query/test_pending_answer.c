@@ -1,5 +1,6 @@
 // test_pending_answer.c - tests pending client requests: which client gets each reply, and when a request
 // ends.
+#include "node/core/event.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "proto/base/arena.h"
 #include "proto/reason/reason.h"
@@ -73,6 +74,11 @@ static void disconnect_drops_only_that_clients_requests(void **state)
     assert_int_equal(core->answers.peers[0].query, 2);
 }
 
+static void change_run(struct answers *answers, const struct ledger_occurrence *run)
+{
+    topics_run_changed(answers, &(struct event_row){.kind = EVENT_ROW_CLAIM, .is.claim.occurrence = *run});
+}
+
 static void finished_manual_run_wakes_its_waiter(void **state)
 {
     (void)state;
@@ -83,10 +89,10 @@ static void finished_manual_run_wakes_its_waiter(void **state)
     topics_subscribe(&core->answers, answer, 500);
     topics_await(&core->answers, answer);
     answer_continue_at(&core->answers, follower, core->self.now_ms + 500);
-    topics_run_changed(&core->answers, &other);
-    topics_run_changed(&core->answers, &none);
+    change_run(&core->answers, &other);
+    change_run(&core->answers, &none);
     assert_int_equal(timer_expiry_ms(&core->self.timers, &answer->timer), core->self.now_ms + 500);
-    topics_run_changed(&core->answers, &cause);
+    change_run(&core->answers, &cause);
     assert_int_equal(timer_expiry_ms(&core->self.timers, &answer->timer), core->self.now_ms);
     assert_int_equal(timer_expiry_ms(&core->self.timers, &follower->timer), core->self.now_ms + 500);
 }
@@ -98,7 +104,7 @@ static void change_between_two_queries_is_kept(void **state)
     struct answer *answer = new_answer(ANNA, 0);
     answer->topic = run.cause;
     topics_subscribe(&core->answers, answer, TOPICS_LIFE_MS);
-    topics_run_changed(&core->answers, &run);
+    change_run(&core->answers, &run);
     topics_subscribe(&core->answers, answer, TOPICS_LIFE_MS);
     assert_int_equal(topics_end_ms(&core->answers, answer), core->self.now_ms);
     answer_drop_client(&core->answers, ANNA);
