@@ -93,9 +93,9 @@ struct firing {
     } scope;
 };
 
-static struct firing firing_of(const struct ingest *ingest, const struct history_item *row)
+static struct firing firing_of(const struct ingest *ingest, const struct job *job,
+                               const struct history_item *row)
 {
-    const struct job *job = find_job(ingest, row);
     const struct attempts_key *key = &row->key;
     const int64_t at_ms = history_time_ms(row);
     const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, ON_ONE_NODE};
@@ -149,7 +149,7 @@ static struct firing firing_of(const struct ingest *ingest, const struct history
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run)
 {
     const struct job *job = find_job(ingest, run);
-    const struct firing firing = firing_of(ingest, run);
+    const struct firing firing = firing_of(ingest, job, run);
     const int64_t deadline_ms = firing.deadline_ms;
     if (!run->deadline_ms)
         return deadline_ms;
@@ -174,14 +174,14 @@ enum ledger_status tally_absent_status(const struct ingest *ingest, const struct
 
 bool tally_is_paced(const struct ingest *ingest, const struct history_item *run)
 {
-    return firing_of(ingest, run).scope == ON_ALL_UNLESS_PACED;
+    return firing_of(ingest, find_job(ingest, run), run).scope == ON_ALL_UNLESS_PACED;
 }
 
 struct grouping {
     const struct ingest *ingest;
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
-    bool expects_paced;
+    const struct job *recorded; // the job whose run record is being written, whatever its spread is by now
 };
 
 // Returns true if `node` owes a task in a run of the dependency `trigger`, whose chain may have begun on only
@@ -211,13 +211,13 @@ static struct node_id *find_expected(const void *context, const struct history_i
 {
     const struct grouping *grouping = context;
     const struct ingest *ingest = grouping->ingest;
-    const struct firing firing = firing_of(ingest, run);
-    const bool is_shared = firing.scope >= (grouping->expects_paced ? ON_ALL_UNLESS_PACED : ON_ALL_NODES);
-    const struct job *job = is_shared ? find_job(ingest, run) : NULL;
+    const struct job *job = grouping->recorded ? grouping->recorded : find_job(ingest, run);
+    const struct firing firing = firing_of(ingest, job, run);
+    const bool is_shared = firing.scope >= (grouping->recorded ? ON_ALL_UNLESS_PACED : ON_ALL_NODES);
     struct node_id *ids = NULL;
     size_t capacity = 0;
     *ret_count = 0;
-    if (!job || firing.at_ms <= grouping->complete_ms)
+    if (!job || !is_shared || firing.at_ms <= grouping->complete_ms)
         return NULL;
     const struct hash *request = run->root.round.number ? &run->key.cause : &run->root.request;
     const struct table_run_request *targeted = jobs_find_request(ingest->jobs, request);
@@ -226,7 +226,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     struct jobs_reach reach = jobs_reach_of(ingest->jobs, job);
     const struct definition *definition = jobs_definition(ingest->jobs, job);
     CLEANUP(run_version_deinit) struct run_version selecting = {0};
-    if (firing.at_ms < stamp_wall_ms(definition->nodes_since)) {
+    if (!job->spec.is_per_node || firing.at_ms < stamp_wall_ms(definition->nodes_since)) {
         if (!run_version_init_at(&selecting, ingest->jobs, job, firing.at_ms) ||
             selecting.definition->spread != DEFINITION_SPREAD_ALL ||
             firing.at_ms < stamp_wall_ms(selecting.definition->nodes_since))
@@ -256,7 +256,9 @@ static struct node_id *find_expected(const void *context, const struct history_i
 struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
                                     size_t *ret_count)
 {
-    return find_expected(&(struct grouping){ingest, .expects_paced = true}, run, ret_count);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
+    return find_expected(&(struct grouping){ingest, .recorded = job && job->row ? job : NULL}, run,
+                         ret_count);
 }
 
 static bool is_per_node(const void *context, const struct history_item *row)

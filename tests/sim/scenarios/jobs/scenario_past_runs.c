@@ -88,6 +88,20 @@ static void catch_up_of_one_node_keeps_the_others(void **state)
     scenario_end(sim);
 }
 
+static void edit_right_after_the_start_keeps_the_offline_node(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    struct sim *sim = begin_without_n3(3, &job);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", MINUTES(1))), SIM_PUT_ADDED);
+    sim_run(sim, 400);
+    job.spread = DEFINITION_SPREAD_ONE;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(1));
+    assert_one_run(sim, LEDGER_MISSED, 3);
+    scenario_end(sim);
+}
+
 static void throttled_run_is_never_ok_without_a_node(void **state)
 {
     (void)state;
@@ -151,6 +165,7 @@ int main(void)
         cmocka_unit_test(frequent_job_keeps_a_relabelled_node),
         cmocka_unit_test(frequent_runs_stay_missed_without_the_spread),
         cmocka_unit_test(catch_up_of_one_node_keeps_the_others),
+        cmocka_unit_test(edit_right_after_the_start_keeps_the_offline_node),
         cmocka_unit_test(throttled_run_is_never_ok_without_a_node),
         cmocka_unit_test(rollout_keeps_a_relabelled_node),
         cmocka_unit_test(run_stays_closed_when_its_job_becomes_a_rollout),
