@@ -45,6 +45,12 @@ struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledge
     return subject;
 }
 
+void inquiry_open_chain(struct self *self, const char *job, struct ledger_root root, uint64_t delay_ms)
+{
+    const struct ledger_occurrence subject = inquiry_about_chain(job, &root);
+    *(bool *)inquiry_open(self, INQUIRY_CHAIN, &subject, delay_ms, sizeof(bool))->detail = true;
+}
+
 bool inquiry_has_open_chain(const struct self *self, const char *job)
 {
     for (const struct inquiry *inquiry = NULL; self->inquiries.queues[INQUIRY_CHAIN].count &&

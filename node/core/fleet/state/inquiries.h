@@ -124,6 +124,8 @@ void inquiry_wake(struct self *self, struct inquiry *inquiry,
 void inquiry_close(struct self *self, struct inquiry *inquiry); // for the reconciler; frees it
 struct ledger_occurrence inquiry_about(const char *job);        // returns the subject for a whole job
 struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledger_root *root);
+// Keeps the first job of a serial chain busy until requests/chains/step_inquiry.c has seen the chain run end.
+void inquiry_open_chain(struct self *self, const char *job, struct ledger_root root, uint64_t delay_ms);
 // Returns true while a chain run keeps its first job busy.
 bool inquiry_has_open_chain(const struct self *self, const char *job);
 struct inquiry *inquiry_find(const struct self *self, enum inquiry_kind kind,

@@ -19,7 +19,7 @@ static bool is_wildcard(const char *pattern)
 enum upstream_end upstream_end_of(enum ledger_status status, const char *reason, bool is_first)
 {
     if (!ledger_status_is(status, LEDGER_IS_NOT_RUN))
-        return UPSTREAM_RAN;
+        return is_first && status == LEDGER_CANCELLED ? UPSTREAM_UNBEGUN : UPSTREAM_RAN;
     if (reason_find(reason, REASON_STEP_PASSED_OVER))
         return UPSTREAM_AFTERWARDS;
     switch (reason_code(reason)) {

@@ -278,13 +278,6 @@ static enum ledger_status end_run(const struct jobs *jobs, struct job *job, stru
     return last.status;
 }
 
-// Keeps the first job of a serial chain busy until requests/chains/step_inquiry.c has seen the chain run end.
-static void hold_for_chain(const struct jobs *jobs, const struct job *job, const struct ledger_root root)
-{
-    const struct ledger_occurrence subject = inquiry_about_chain(job->name, &root);
-    *(bool *)inquiry_open(jobs->self, INQUIRY_CHAIN, &subject, 0, sizeof(bool))->detail = true;
-}
-
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
 {
     struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
@@ -313,7 +306,7 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
         return;
     }
     if (job->spec.is_serial_chain && ended_ms >= outcomes->served_ms)
-        hold_for_chain(jobs, job, ledger_root_of(&result->root, record.key.due_ms));
+        inquiry_open_chain(jobs->self, job->name, ledger_root_of(&result->root, record.key.due_ms), 0);
     // A node that was cut off may have given the run up as lost, in a record with a later date.
     const struct job_run_status *ended = job->outcomes->ended;
     const int64_t ordered_ms =

@@ -1,5 +1,6 @@
 #include "node/core/requests/chains/chain_tally.h"
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
 #include "node/calendar/join_window.h"
@@ -73,6 +74,9 @@ static struct chain_run run_of(const struct ingest *ingest, const struct history
                                      .root = ledger_root_of(&row->root, row->key.due_ms),
                                      .status =
                                          row->run_count ? tally_task(ingest, row).status : tasks.status};
+    // A stopped rollout stays claimed for `resume`, but has handed its outcome on.
+    if (deciding && reason_find(deciding->reason, REASON_ROLLOUT_STOPPED) && tasks.status != LEDGER_OPEN)
+        result.status = deciding->status;
     bool has_started = false;
     for (const struct history_item *task = row; task <= row + row->task_count; task++) {
         ledger_pass_merge(&result.root.pass, task->root.pass);
@@ -220,7 +224,7 @@ static void add_listed(struct chain_tally *tally, const struct ingest *ingest, c
             tally->order[tally->order_count++] = found - 1;
         }
         struct chain_step *step = &tally->steps[found - 1];
-        if (step->state == STEP_OUTSIDE && !step->is_member) {
+        if (step->state == STEP_OUTSIDE && (!step->is_member || step->is_rewired)) {
             step->state = STEP_ENDED;
             step->status = LEDGER_CANCELLED;
             step->reason = reason_make(REASON_STEP_REMOVED);
@@ -232,11 +236,18 @@ static void add_listed(struct chain_tally *tally, const struct ingest *ingest, c
 // A join that waits for a job outside the chain is a member, to say so, and so is each step behind it.
 static void mark_members(struct chain_tally *tally, size_t first)
 {
+    const struct history_item *start = tally->steps[first].runs[0].row;
+    const int64_t began_ms =
+        MAX_OF(start->run_count ? start->runs[0].first_claimed_ms : 0, history_time_ms(start));
     tally->steps[first].is_member = true;
     for (size_t i = 0; i < tally->order_count; i++) {
         struct chain_step *step = &tally->steps[tally->order[i]];
         for (const struct chain_edge *edge = step->edges; edge < step->edges + step->edge_count; edge++) {
             const struct chain_step *from = &tally->steps[edge->from];
+            step->is_rewired |=
+                step->state == STEP_OUTSIDE &&
+                (from->is_rewired ||
+                 (from->is_member && stamp_wall_ms(jobs_since(step->job, edge->trigger)) > began_ms));
             if (from->is_member && from->state == STEP_OUTSIDE && !step->reason.packed[0])
                 step->reason = reason_make(REASON_STEP_WAITS, from->name);
             step->is_member |= from->is_member && (step->state != STEP_OUTSIDE || step->reason.packed[0]);

@@ -51,6 +51,7 @@ struct chain_step {
     bool is_visited;
     bool has_beginning; // one of its runs has begun a chain
     bool is_member;     // of the chain run that was asked for
+    bool is_rewired;    // it is outside, and its trigger or an earlier one is newer than the chain run
     bool is_clean_up;   // it, or every step directly before it, also runs after a failure
 };
 

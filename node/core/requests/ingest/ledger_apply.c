@@ -477,6 +477,12 @@ static void note_unstarted(struct ingest *ingest, const struct event_row *row)
     const struct ledger_skip *skip = &row->is.skip;
     if (row->kind != EVENT_ROW_SKIP || skip->occurrence.due_ms)
         return;
+    // A later step whose nodes are all offline has no other outcome, and the chain's clean-up waits for one.
+    if ((skip->status == LEDGER_CANCELLED || skip->status == LEDGER_MISSED) &&
+        run_target_of(&skip->occurrence.target) == RUN_ANY_NODE &&
+        !ledger_root_begins_with(&skip->root, 0, &skip->occurrence.cause) &&
+        !signer_is_limited(ingest->jobs, row))
+        completions_add(ingest->sources, row);
     const bool has_expired =
         reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->status == LEDGER_MISSED;
     struct job *job =

@@ -182,11 +182,12 @@ static void decide_step(struct schedule *schedule, struct job *job, const struct
                                        (result->status != LEDGER_SKIPPED || view->items[index]->is_summary));
     if (fires ? !is_join : !may_have_begun || !completions_records_unreached(schedule->sources, job))
         return;
+    const struct hash cause = upstream_single_cause(of->trigger->outcome, result);
     if (is_join || of->has_alternatives || !upstream_has_begun(result) || !backlog_is_responsible(job))
         ask_fleet(schedule, job, &result->root,
                   (struct dead_path_question){!fires || has_pass, has_pass, of->index});
     else if (!has_other_run(schedule, of, view, result) &&
-             !cause_is_known(schedule->sources, job, of->index, &result->occurrence.hash))
+             !cause_is_known(schedule->sources, job, of->index, &cause))
         dead_path_write(schedule, job, of->index, result);
 }
 

@@ -7,6 +7,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
@@ -291,6 +292,20 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
                                                               .data = bytes_of_text(name)});
 }
 
+// The retry of a later step reopens a chain run, which makes the first job of a serial chain busy again.
+static void hold_serial_chains(struct schedule *schedule, const struct job *job,
+                               const struct run_request *retry)
+{
+    enum { CLAIM_MS = 3000 }; // until then, the history may not show the retry
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
+    const bool is_new = stamp_wall_ms(retry->stamp) + CLAIM_MS > schedule->self->wall_ms;
+    chain_graph_add(&graph, job);
+    chain_graph_add_earlier(&graph, schedule->jobs);
+    for (size_t i = 1; i < graph.count; i++)
+        if (graph.jobs[i]->spec.is_serial_chain)
+            inquiry_open_chain(schedule->self, graph.jobs[i]->name, retry->root, is_new ? CLAIM_MS : 0);
+}
+
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
 {
     const struct run_request *request = &row->body;
@@ -304,6 +319,8 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     JOBS_WORK_ON(schedule->jobs, job);
     if (is_run_of(job, request) && run_version_is_overtaken(schedule->jobs, job, request))
         record_overtaken(schedule, job, row);
+    if (is_run_of(job, request) && run_request_is_retry(request))
+        hold_serial_chains(schedule, job, request);
     if (!concerns(schedule, job, request))
         return;
     if (request->action == RUN_REQUEST_CANCEL)

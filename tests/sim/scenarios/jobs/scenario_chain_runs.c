@@ -310,6 +310,95 @@ static void step_on_an_offline_node_is_passed_over(void **state)
     scenario_end(sim);
 }
 
+static void serial_chain_waits_for_the_retry_of_a_later_step(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1 << RIGHT, 0);
+    struct sim_job first = job_of(STOP, false);
+    first.is_serial_chain = true;
+    define(sim, first);
+    go(sim, MINUTES(1));
+    retry(sim, RIGHT, SECONDS(1));
+    go(sim, SECONDS(15));
+    assert_starts(sim, "112011");
+    sim_run(sim, MINUTES(1));
+    assert_starts(sim, "223033");
+    scenario_end(sim);
+}
+
+static void chain_run_that_is_cancelled_in_the_queue_has_no_clean_up(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(0, 0);
+    struct sim_job first = job_of(STOP, false);
+    first.is_serial_chain = true;
+    define(sim, first);
+    go(sim, SECONDS(6));
+    go(sim, SECONDS(2));
+    put(sim, sim_job_cancel_step(sim, "stop", last_run(sim, STOP).root.time_ms), MINUTES(1));
+    assert_starts(sim, "111111");
+    assert_int_equal(last_run(sim, STOP).status, LEDGER_CANCELLED);
+    scenario_end(sim);
+}
+
+static void failure_handler_is_passed_over_after_a_successful_retry(void **state)
+{
+    (void)state;
+    struct definition_trigger on_failure = TRIGGERS[LEFT];
+    struct sim *sim = begin(1 << STOP, 0);
+    on_failure.outcome = DEFINITION_OUTCOME_NOT_OK;
+    define(sim, (struct sim_job){.name = "left", .waits = &on_failure});
+    go(sim, MINUTES(1));
+    define(sim, job_of(STOP, false));
+    retry(sim, STOP, MINUTES(1));
+    assert_chain(sim, LEDGER_OK, "o-oooo"); // the join has had a success of each input
+    scenario_end(sim);
+}
+
+static void step_that_an_edit_cuts_off_is_no_success(void **state)
+{
+    (void)state;
+    static const char *const INPUTS[] = {"main/right", "main/extra"};
+    const struct definition_trigger join = {DEFINITION_AFTER, .jobs = INPUTS, .job_count = 2, .all = true};
+    struct sim *sim = begin(0, 0);
+    go(sim, SECONDS(5));
+    define(sim, (struct sim_job){.name = "extra", .waits = &TRIGGERS[LEFT]});
+    define(sim, (struct sim_job){.name = "merge", .waits = &join});
+    sim_run(sim, MINUTES(1));
+    assert_chain(sim, LEDGER_CANCELLED, "oooccc");
+    scenario_end(sim);
+}
+
+static void stopped_rollout_ends_its_chain_run(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(0, 0);
+    struct sim_job left = job_of(LEFT, true);
+    left.parts.kind = SPREAD_ROLLING;
+    define(sim, left);
+    go(sim, MINUTES(1));
+    assert_chain(sim, LEDGER_FAILED, "ofo-oo");
+    scenario_end(sim);
+}
+
+static void cancelled_step_on_an_offline_node_is_cleaned_up(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(0, 0);
+    struct sim_job left = job_of(LEFT, false);
+    left.node = "n4";
+    define(sim, left);
+    sim_node_power_cut(sim->nodes[3]);
+    sim_run(sim, MINUTES(1));
+    go(sim, MINUTES(1));
+    put(sim, sim_job_cancel_step(sim, "left", last_run(sim, STOP).root.time_ms), MINUTES(1));
+    assert_chain(sim, LEDGER_CANCELLED, "oco-oo");
+    sim_node_start(sim->nodes[3]);
+    sim_run(sim, MINUTES(2));
+    assert_starts(sim, "101011");
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -323,6 +412,12 @@ int main(void)
         cmocka_unit_test(serial_chain_queues_events_and_skips_due_times),
         cmocka_unit_test(steps_on_every_node_clean_up_too),
         cmocka_unit_test(any_node_may_die_during_any_step),
+        cmocka_unit_test(serial_chain_waits_for_the_retry_of_a_later_step),
+        cmocka_unit_test(chain_run_that_is_cancelled_in_the_queue_has_no_clean_up),
+        cmocka_unit_test(failure_handler_is_passed_over_after_a_successful_retry),
+        cmocka_unit_test(step_that_an_edit_cuts_off_is_no_success),
+        cmocka_unit_test(stopped_rollout_ends_its_chain_run),
+        cmocka_unit_test(cancelled_step_on_an_offline_node_is_cleaned_up),
         cmocka_unit_test(step_on_an_offline_node_is_passed_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
