@@ -100,7 +100,6 @@ int batch_view_add_chunks(struct session *session, const struct batch_ref *ref, 
             view->chunk_count--;
             continue;
         }
-        chunk->body = (struct bytes){0}; // it points into the reply
         name_join_job(chunk->definition.namespace_name, chunk->definition.batch.name, name);
         if (strcmp(name, batch) != 0)
             return print_failure("the agent returned a job that is not part of batch %s; try another node",

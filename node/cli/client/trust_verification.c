@@ -243,7 +243,8 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
     RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_DEFINITION, &record));
     ret->id = record.id;
     ret->body = record.envelope.body;
-    if (definition_decode(record.envelope.body, &ret->arena, &ret->definition)) {
+    ret->body.data = arena_keep(&ret->arena, ret->body.data, ret->body.size);
+    if (definition_decode(ret->body, &ret->arena, &ret->definition)) {
         arena_deinit(&ret->arena);
         return print_failure("the definition of %s cannot be read by this version", job);
     }

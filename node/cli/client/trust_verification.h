@@ -48,9 +48,9 @@ int trust_read_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
 int trust_load_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
 
 struct trust_definition {
-    struct arena arena; // memory that `definition` points into
+    struct arena arena; // memory that `definition` and `body` point into
     struct definition definition;
-    struct bytes body; // borrowed; the encoded definition inside the envelope
+    struct bytes body; // the encoded definition
     struct record_id id;
     struct node_id signer_id;
     const char *signer;         // the operator's name

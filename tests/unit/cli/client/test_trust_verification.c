@@ -3,9 +3,11 @@
 #include "tests/unit/support/support_world.h"
 
 #include "node/cli/client/sign.h"
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/command.h"
 #include "node/os/clock.h"
 #include "proto/local/control_protocol.h"
+#include "tests/unit/support/support_table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -27,6 +29,24 @@ static void honest_agent_is_trusted(void **state)
     struct buffer put = support_world_take_put(world);
     assert_true(put.size > 0);
     buffer_deinit(&put);
+}
+
+static void definition_outlives_the_reply(void **state)
+{
+    struct support_world *world = *state;
+    CLEANUP(support_table_deinit) struct support_table fixture = {0};
+    CLEANUP(trust_close_definition) struct trust_definition opened = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    support_table_init(&fixture);
+    CLEANUP(support_record_deinit)
+    struct support_record reply = support_define(&fixture, &fixture.alice, "job", 1, 1);
+    const struct trust trust = {.log = fixture.trust.log, .cache = signature_cache_open(world->keys)};
+    assert_int_equal(trust_open_definition(&trust, "main/job", buffer_view(&reply.envelope), &opened),
+                     COMMAND_DONE);
+    memset(reply.envelope.data, 0, reply.envelope.size);
+    definition_encode(&opened.definition, &body);
+    assert_true(bytes_equal(opened.body, buffer_view(&body)));
+    signature_cache_close(trust.cache);
 }
 
 static void tampered_definition_is_not_shown(void **state)
@@ -287,6 +307,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(honest_agent_is_trusted, support_world_set_up,
+                                        support_world_tear_down),
+        cmocka_unit_test_setup_teardown(definition_outlives_the_reply, support_world_set_up,
                                         support_world_tear_down),
         cmocka_unit_test_setup_teardown(tampered_definition_is_not_shown, support_world_set_up,
                                         support_world_tear_down),
