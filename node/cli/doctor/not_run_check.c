@@ -244,8 +244,9 @@ void not_run_check_job(struct doctor_context *doctor, const struct trust *trust,
         bool has_reason = row->is_per_node
                               ? row->is_task && reason_code(row->reason) != REASON_TASK_NODE_OFFLINE
                               : !row->is_task;
-        if (!has_reason || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
-            !facts_is_of_interest(facts, doctor, row))
+        // For a step that was not reached, the step that has failed is reported.
+        if (!has_reason || reason_code(row->reason) == REASON_UPSTREAM_TASK_NOT_OK ||
+            !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) || !facts_is_of_interest(facts, doctor, row))
             continue;
         struct tally *tally = &tallies[obstacle_of(row)];
         tally->newest = tally->newest ? tally->newest : row;
