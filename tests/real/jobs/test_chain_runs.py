@@ -17,9 +17,9 @@ class ChainRuns(fleet_case.FleetCase):
         self.node = self.fleet.first_node()
 
     def define(self, **jobs):
-        """Each job logs its inputs, sleeps if NAME.slow exists, and fails if NAME.bad or NAME.DAY does."""
+        """Each job logs its inputs, sleeps if NAME.slow exists, and fails if NAME.bad, NAME.NODE or NAME.DAY does."""
         script = ("echo $KATYDID_UPSTREAM_JOB $KATYDID_UPSTREAM_OUTCOME $KATYDID_UPSTREAM_RUNS $X >> @; "
-                  "[ ! -e @.slow ] || exec sleep 100; [ ! -e @.bad -a ! -e @.${KATYDID_ROOT_DUE%T*} ]")
+                  "[ ! -e @.slow ] || exec sleep 100; [ ! -e @.bad -a ! -e @.$KATYDID_NODE -a ! -e @.${KATYDID_ROOT_DUE%T*} ]")
         self.node.run("apply", *fleet.USER, "-", stdin="katydid: 1\njobs:\n" + "".join(
             f"  {name}: {{{keys}, shell: '{script.replace('@', self.fleet.path(name))}'}}\n" for name, keys in jobs.items()))
 
@@ -87,6 +87,23 @@ class ChainRuns(fleet_case.FleetCase):
         self.node.run("retry", chain, "--chain")
         self.node.run("retry", "late", "--again", "--chain")
         self.assertEqual(self.log("late"), self.log("late")[:1] * 3)
+
+    def test_unreached_tasks_follow_the_retry_before_them(self):
+        two = self.fleet.join("two", self.node)
+        self.define(first="node: one", left="after: {job: first}, spread: all", late="after: {job: left}, spread: all")
+        fleet.wait_until(lambda: not any(two.run("show", job, status=None).returncode for job in ("left", "late")), 20, "two has the jobs")
+        for faults, retried, starts in (["left.two"], ["left"], 2), (["left.two", "late.one"], ["left", "late"], 2 + 3):
+            self.toggle(*faults)
+            self.node.run("run", "first", "--chain", status=fleet.FAILED)
+            self.toggle(*faults)
+            self.assertEqual(self.node.ask("retry", "first", "--chain")["retried"], retried)
+            self.assertEqual(len(self.log("late")), starts)
+
+    def test_pending_retry_does_not_end_a_step(self):
+        self.node.add("first", "--", "true")
+        self.node.add("next", "--after", "first", "--retry", "1", "--retry-delay", "1s", "--shell", "[ $KATYDID_ATTEMPT = 2 ]")
+        self.node.run("run", "first", "--wait", "--chain")
+        self.assertEqual([row["attempt"] for row in self.node.ended("next", "ok")], [2])
 
     def test_cancel_spares_the_clean_up_and_other_chain_runs(self):
         self.define(first=DIAMOND["first"], left=DIAMOND["left"], sweep="after: {job: left, outcome: any}")

@@ -81,12 +81,14 @@ void retry_chain_sign(struct repeat *repeat, const struct run_request *requests,
         }
 }
 
-// Fetches the step's run with its tasks, which the view lacks, and signs its retry.
-static int sign_step(struct repeat *repeat, const struct control_run *step, const struct ledger_root *root)
+// Fetches the step's run with its tasks, which the view lacks, and signs its retry. If the step `is_reopened`
+// by the retry of an earlier one, the tasks that were not reached follow by themselves.
+static int sign_step(struct repeat *repeat, const struct control_run *step, const struct ledger_root *root,
+                     bool is_reopened)
 {
     struct client *client = &repeat->session.client;
     const struct control_request request = run_search_root(step->job, root->time_ms, 0, 0);
-    bool is_wanted = false;
+    bool is_wanted = false, has_unreached = false, has_failed = false;
     retry_reset(repeat);
     repeat->is_step = true;
     repeat->job = name_short_job(step->job);
@@ -97,14 +99,21 @@ static int sign_step(struct repeat *repeat, const struct control_run *step, cons
             is_wanted = !repeat->runs.count && strcmp(row->job, step->job) == 0 &&
                         row->trigger == step->trigger && hash_equal(&row->cause, &step->cause) &&
                         row->root.time_ms == root->time_ms;
-        if (is_wanted)
+        if (is_wanted && is_reopened && row->is_task &&
+            reason_code(row->reason) == REASON_UPSTREAM_TASK_NOT_OK) {
+            has_unreached = true;
+        } else if (is_wanted) {
+            has_failed |= row->is_task && row->status != LEDGER_OK && run_status_of_reply(row) != LEDGER_OPEN;
             task_rows_add(row->is_task ? &repeat->tasks : &repeat->runs, row);
+        }
     }
     if (!client_has_answer(client))
         return client_end(client);
     if (!repeat->runs.count)
         return print_failure("no reachable node has that run of %s; see `katydid runs %s`", repeat->job,
                              repeat->job);
+    if (has_unreached && !has_failed)
+        return COMMAND_DONE;
     repeat->run = repeat->runs.rows;
     return retry_request(repeat->session.signer.line, repeat, NULL);
 }
@@ -137,7 +146,7 @@ int retry_chain_continue(struct repeat *repeat, const struct chain_view *view, c
             status =
                 print_failure("%s is no longer a step of that chain, so it is left out; see `katydid graph`",
                               name_short_job(step->job));
-        else if (sign_step(repeat, step, &view->chain.root) != COMMAND_DONE)
+        else if (sign_step(repeat, step, &view->chain.root, is_reopened[i]) != COMMAND_DONE)
             status = COMMAND_FAILED;
         if (session->record_count == signed_count)
             continue;
