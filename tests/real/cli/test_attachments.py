@@ -74,7 +74,7 @@ class Attachments(fleet_case.FleetCase):
             self.sh(f"katydid run {job} --wait", 1)
             for count, line in enumerate((f"touch fixed; until katydid retry {job}; do sleep 0.2; done", *[f"rm -r got; katydid retry {job}2"] * 2), 1):
                 self.sh(line)
-                rows = fleet.wait_until(lambda job=job, count=count: [row for row in self.a.ended(f"{job}2") if row["round"] == count],
+                rows = fleet.wait_until(lambda job=job, count=count: [row for row in self.a.ended(f"{job}2") if row["run"] and row["round"] == count],
                                         60, "the downstream run ends")
                 self.assertEqual(self.tree("got"), {f"{folders[0]}/out": chr(ord(last) - 1), f"{folders[1]}/out": last}, rows)
         self.sh("katydid add each $U --spread all --after n --upstream-files --shell 'ls $KATYDID_UPSTREAM_FILES/n/out'; katydid run n")

@@ -29,7 +29,8 @@ class Past:
         row = self.store.execute("INSERT INTO ledger (id, kind, envelope) VALUES (?, ?, ?)",
                                  (hashlib.sha256(envelope).digest(), kind, envelope)).lastrowid
         self.store.execute("INSERT INTO item VALUES (:row, 0, :kind, :job, 1, 1, 0, x'', NULL, :first, :last, :count, :step, "
-                           ":run, :status, :last, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)", {"row": row, "kind": kind, **columns})
+                           ":run, :status, :last, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 0, NULL)",
+                           {"row": row, "kind": kind, **columns})
 
     def ran(self, signer, job, dues, status=OK, times_ms=(5, 100)):
         """Adds one result for a range of due times. `times_ms` is the (start delay, duration) of each run."""

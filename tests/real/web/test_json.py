@@ -180,7 +180,8 @@ class OneSchema(fleet_case.FleetCase):
         self.assertEqual((len(limited["runs"]), limited["more"], limited["capacity"]["cpu"]), (1, 1, 1.5))
 
     def check_why(self):
-        cli_only = ["zone", "note", "upstream", "job_health", "waiting_for", "params", "inputs", "outputs", "data", "queue", "complete", "unreachable"]
+        cli_only = ["zone", "note", "upstream", "job_health", "waiting_for", "params", "inputs", "outputs", "data", "queue", "complete", "unreachable",
+                    "chain_run"]
         whys = {job: self.compare(lambda: [self.cli("why", job)], "/v1/why", "why", cli_only, job=job)[0]
                 for job in ("good", "bad", "busy", "second", "shards")}
         self.assert_published("why", *whys.values())

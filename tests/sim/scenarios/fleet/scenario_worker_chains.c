@@ -93,7 +93,9 @@ static void each_skipped_run_of_a_worker_triggers(void **state)
 {
     (void)state;
     struct sim *sim = begin(1);
-    define(sim, (struct sim_job){.name = "b", .node = "n1", .waits = &AFTER_A});
+    struct definition_trigger hook = AFTER_A; // a skip of a busy job fires only hooks
+    hook.jobs = (const char *const[]){"main/*"};
+    define(sim, (struct sim_job){.name = "b", .node = "n1", .waits = &hook});
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "a",
                                                      .node = "n4",
                                                      .workers = DEFINITION_WORKERS_YES,

@@ -78,8 +78,9 @@ static void only_results_with_dependents_are_kept_once(void **state)
     (void)add_job("backup");
     const struct job *report = add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
     add_result("main/other", 1, 1, LEDGER_OK);
-    add_result("main/backup", 1, 1, LEDGER_FAILED);
-    add_result("main/report", 1, 1, LEDGER_OK); // no job depends on report
+    (void)add_downstream("hook", "lab/*", DEFINITION_OUTCOME_OK);
+    add_result("lab/backup", 1, 1, LEDGER_FAILED); // a hook is no step, and needs only its outcome
+    add_result("main/report", 1, 1, LEDGER_OK);    // no job depends on report
     assert_int_equal(core->sources.completions.count, 0);
     assert_false(completions_has_pending(&core->sources));
     add_result("main/backup", 2, 1, LEDGER_OK);
@@ -142,21 +143,25 @@ static void only_results_that_a_join_needs_are_kept_past_a_day(void **state)
     assert_int_equal(core->sources.joins->keys->key.root.time_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
 }
 
-static void upstream_failure_is_logged_for_downstream_job(void **state)
+static void final_failure_is_kept_for_the_step_that_it_blocks(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
     definition.retry_times = 1;
     (void)support_core_job(core, &definition);
-    (void)add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
+    const struct job *report = add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
     support_core_drain(core);
     add_result("main/backup", 1, 1, LEDGER_FAILED);
-    assert_null(support_core_next(core, EFFECT_STORE)); // a retry is still pending
+    assert_int_equal(count_seen(report), 0); // a retry is still pending
     add_result("main/backup", 1, 2, LEDGER_FAILED);
-    const struct effect *line = support_core_next(core, EFFECT_STORE);
-    assert_string_equal(line->is.write.log_entry.job, "main/report");
-    assert_string_equal(reason_text(line->is.write.log_entry.what).text,
-                        "not triggered: the outcome of upstream job backup was failed");
+    assert_null(support_core_next(core, EFFECT_STORE)); // the step gets a record, and no log line
+    const struct upstream_trigger of = completions_trigger(&core->sources, report, 0);
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    completions_view_init(&view, &core->sources, report, NULL);
+    assert_int_equal(view.count, 1);
+    assert_false(upstream_fires(&of, view.results));
+    assert_string_equal(reason_text(upstream_explain_unreached(view.results).packed).text,
+                        "not triggered: the outcome of backup was failed; the chain did not reach this step");
 }
 
 static struct attempts_key occurrence_after(const struct job *job, size_t newest)
@@ -248,7 +253,7 @@ int main(void)
         SUPPORT_CORE_TEST(failure_with_pending_retry_is_not_final),
         SUPPORT_CORE_TEST(hooks_do_not_trigger_hooks),
         SUPPORT_CORE_TEST(only_results_that_a_join_needs_are_kept_past_a_day),
-        SUPPORT_CORE_TEST(upstream_failure_is_logged_for_downstream_job),
+        SUPPORT_CORE_TEST(final_failure_is_kept_for_the_step_that_it_blocks),
         SUPPORT_CORE_TEST(results_behind_an_occurrence_are_sent_as_proof),
         SUPPORT_CORE_TEST(first_position_of_a_proof_is_sent_last),
         SUPPORT_CORE_TEST(downstream_replicas_get_the_result),
