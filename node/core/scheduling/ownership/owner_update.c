@@ -33,6 +33,7 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
+        schedule_skip_deselected(takeovers->schedule, job);
         coalesce_write_job(takeovers->runs, job->name);
         owner_state_end(job);
         return;

@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/core/event.h"
+#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -165,6 +166,20 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
         const struct ledger_claim fields = {
             .occurrence.due_ms = due_ms, .count = count, .step_ms = count > 1 ? state->block_step_ms : 0};
         claim_block(schedule, job, state, &fields);
+    }
+}
+
+void schedule_skip_deselected(struct schedule *schedule, struct job *job)
+{
+    const struct node_id *own = &schedule->self->id;
+    if (!owner_state_may_start(job) || jobs_runs_on(schedule->jobs, job, own) ||
+        fleet_is_worker(schedule->fleet, own))
+        return;
+    for (size_t i = 0; i < job->pending.count; i++) {
+        if (!job->pending.items[i].step_ms)
+            continue;
+        schedule_skip(schedule, job, &job->pending.items[i], REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+        (void)jobs_remove_pending(schedule->jobs, job, i--);
     }
 }
 

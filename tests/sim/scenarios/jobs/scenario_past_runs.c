@@ -102,6 +102,23 @@ static void edit_right_after_the_start_keeps_the_offline_node(void **state)
     scenario_end(sim);
 }
 
+static void deselected_node_leaves_no_run_open(void **state)
+{
+    (void)state;
+    struct sim_job job = {.name = "work",
+                          .every_ms = SECONDS(2),
+                          .spread = DEFINITION_SPREAD_ALL,
+                          .not_before_ms = scenario_time("2026-09-22 10:01:03"),
+                          .not_after_ms = scenario_time("2026-09-22 10:01:43")};
+    struct sim *sim = begin(3, &job);
+    sim_run(sim, (uint64_t)(job.not_before_ms - sim_node_wall_ms(sim->nodes[0])) + SECONDS(4));
+    job.node = "n1";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(count_runs(sim, LEDGER_OPEN, false), 0);
+    scenario_end(sim);
+}
+
 static void throttled_run_is_never_ok_without_a_node(void **state)
 {
     (void)state;
@@ -166,6 +183,7 @@ int main(void)
         cmocka_unit_test(frequent_runs_stay_missed_without_the_spread),
         cmocka_unit_test(catch_up_of_one_node_keeps_the_others),
         cmocka_unit_test(edit_right_after_the_start_keeps_the_offline_node),
+        cmocka_unit_test(deselected_node_leaves_no_run_open),
         cmocka_unit_test(throttled_run_is_never_ok_without_a_node),
         cmocka_unit_test(rollout_keeps_a_relabelled_node),
         cmocka_unit_test(run_stays_closed_when_its_job_becomes_a_rollout),
