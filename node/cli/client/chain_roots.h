@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_CLIENT_CHAIN_ROOTS_H
 #define NODE_CLI_CLIENT_CHAIN_ROOTS_H
 
-#include "node/cli/client/client.h"
+#include "node/cli/client/chain_view.h"
 #include "proto/base/hash_index.h"
 
 struct chain_roots { // a zeroed struct is empty
@@ -20,5 +20,10 @@ struct chain_roots { // a zeroed struct is empty
 bool chain_roots_add(struct chain_roots *roots, struct client *client,
                      const struct control_request *request) WARN_UNUSED;
 void chain_roots_deinit(struct chain_roots *roots);
+// Visits the open chain runs that `job` has begun, until `visit` fails. Returns a command_status and prints
+// errors.
+int chain_roots_each_open(struct client *client, const char *job,
+                          int (*visit)(void *context, const struct chain_view *view),
+                          void *context) WARN_UNUSED;
 
 #endif

@@ -162,6 +162,31 @@ class ChainRuns(fleet_case.FleetCase):
         self.assertEqual(self.starts(), "34634")
         self.assertIn("nothing is missing", self.node.run("run", "first", *DAYS, "--missing").stderr)
 
+    def test_serial_chain_refuses_a_retry_beside_another_chain_run(self):
+        self.define(first="serial_chain: yes", left=DIAMOND["left"])
+        good = self.node.ask("run", "first", "--chain")
+        self.toggle("left.bad")
+        bad = self.node.ask("run", "first", "--chain", status=fleet.FAILED)
+        self.toggle("left.bad", "left.slow")
+        other = self.node.ask("run", "first", "--wait")["run"][:8]
+        for form in ([bad["chain_run"]], [bad["chain"][0]["run"]], [good["chain"][0]["run"], "--again"]):
+            self.assertIn(f"`katydid cancel {other}`", self.node.run("retry", *form, status=fleet.FAILED).stderr)
+        self.node.run("cancel", other)
+        self.await_outcomes("cancelled", "failed", "ok")
+        self.toggle("left.slow")
+        self.node.run("retry", bad["chain_run"], "--chain")
+
+    def test_serial_backfill_continues_one_day_at_a_time(self):
+        self.define(first=DIAMOND["first"], left=DIAMOND["left"])
+        self.node.add("last", "--after", "left", "--shell", "sleep 0.2; echo end >> " + self.fleet.path("left"))
+        self.toggle("left.bad")
+        self.node.run("run", "first", *DAYS[:3], "2025-06-03T00:00:00Z", "--wait", status=fleet.FAILED)
+        self.toggle("left.bad", "left")
+        self.node.run("set", "first", "--serial-chain")
+        answer = self.node.run("run", "first", *DAYS, "--missing", "--wait", "--env", "X=7")
+        self.assertEqual([line.split()[0] for line in self.log("left")], ["main/first", "end"] * 3)
+        self.assertIn("waiting for chain run", answer.stderr)
+
     def test_serial_chain_is_refused_where_it_cannot_hold(self):
         self.node.add("first", "--serial-chain", "--", "true")
         self.assertIn("serial_chain: yes", self.node.run("export").stdout)

@@ -20,11 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    RUN_COUNT_MAX = 10000, // of a job, among which open chain runs are sought
-    ENDED_COUNT_MAX = 20,  // that search stops after this many ended chain runs in a row
-};
-
 struct cancellation {
     struct session session;
     json_t *chains;      // owned; one object for each chain run
@@ -75,8 +70,9 @@ static void add_names(struct buffer *lines, const char *title, const json_t *nam
 }
 
 // Signs a cancellation for each step that has not ended and is no clean-up.
-static int sign_chain(struct cancellation *cancellation, const struct chain_view *view)
+static int sign_chain(void *context, const struct chain_view *view)
 {
+    struct cancellation *cancellation = context;
     struct session *session = &cancellation->session;
     const char *old = reason_find(view->chain.reason, REASON_CHAIN_OLD_NODE);
     AUTO_FREE struct chain_proof *proofs = NULL;
@@ -110,56 +106,6 @@ static int sign_chain(struct cancellation *cancellation, const struct chain_view
         json_pack("{s:o, s:o, s:o, s:o}", "run",
                   view->chain.has_run ? document_hex(&view->chain.run, RUN_ID_SIZE) : json_null(),
                   "cancelled", cancelled, "clean_up", clean_ups, "not_cancelled", left));
-    return COMMAND_DONE;
-}
-
-static int by_end(const void *a, const void *b)
-{
-    return ORDER_OF(((const struct chain_root *)b)->ended_ms, ((const struct chain_root *)a)->ended_ms);
-}
-
-// Adds the chain runs in which a step of the view is in progress, however long ago they began.
-static int add_unfinished(struct chain_roots *roots, struct client *client, const struct chain_view *view)
-{
-    for (size_t i = 0; i < view->count; i++) {
-        const struct control_request request = {
-            .kind = CONTROL_RUNS, .job = view->steps[i].job, .unfinished = true, .limit = RUN_COUNT_MAX};
-        if (view->steps[i].step != CONTROL_STEP_ABSENT && !chain_roots_add(roots, client, &request))
-            return client_end(client);
-    }
-    return COMMAND_DONE;
-}
-
-// Signs for the open chain runs that the session's job has begun.
-static int sign_open_chains(struct cancellation *cancellation)
-{
-    CLEANUP(chain_roots_deinit) struct chain_roots roots = {0}, active = {0};
-    CLEANUP(chain_view_deinit) struct chain_view view = {0};
-    struct client *client = &cancellation->session.client;
-    const char *job = cancellation->session.view.job;
-    if (!chain_roots_add(&roots, client,
-                         &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = RUN_COUNT_MAX}))
-        return client_end(client);
-    if (client->end.unreachable_count)
-        client_notice_unreachable(&client->end);
-    if (roots.count)
-        qsort(roots.items, roots.count, sizeof *roots.items, by_end);
-    for (size_t i = 0, ended_count = 0; i < roots.count; i++) {
-        if (ended_count++ >= ENDED_COUNT_MAX &&
-            !FIND_BY(active.items, active.count, root.time_ms, &roots.items[i].root.time_ms))
-            continue;
-        if (!chain_view_load(&view, client, job, &roots.items[i].root, false)) {
-            if (client->end.exit_status != COMMAND_NOT_FOUND)
-                return client_end(client);
-            continue;
-        }
-        if (!active.count && roots.count > ENDED_COUNT_MAX)
-            RETURN_IF_ERROR(add_unfinished(&active, client, &view));
-        if (view.chain.status == LEDGER_OPEN && strcmp(view.chain.job, job) == 0) {
-            RETURN_IF_ERROR(sign_chain(cancellation, &view));
-            ended_count = 0;
-        }
-    }
     return COMMAND_DONE;
 }
 
@@ -310,7 +256,7 @@ int commands_cancel(const struct command_line *line)
         return print_usage("--chain takes a run, or the first job of a chain; `katydid graph %s` shows it",
                            name_short_job(ref.job));
     if (session->view.row && session->view.row->has_next_step && !only_dismisses &&
-        sign_open_chains(&cancellation) != COMMAND_DONE)
+        chain_roots_each_open(&session->client, session->view.job, sign_chain, &cancellation) != COMMAND_DONE)
         cancellation.is_partial = true;
     return cancel(&cancellation, NULL, only_dismisses);
 }

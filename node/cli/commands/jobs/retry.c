@@ -438,7 +438,9 @@ int commands_retry(const struct command_line *line)
     RETURN_IF_ERROR(session_open_signing(line, &repeat.session));
     RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0)));
     repeat.is_again = is_again && run_status_of_reply(repeat.run) == LEDGER_OK;
-    if (!only && !repeat.is_again && retry_chain_is_meant(&repeat, &view))
+    const bool is_whole = !only && !repeat.is_again && retry_chain_is_meant(&repeat, &view);
+    RETURN_IF_ERROR(retry_chain_check_serial(&repeat, is_whole));
+    if (is_whole)
         return retry_chain(line, &repeat, &view);
     return retry_request(line, &repeat, only);
 }

@@ -9,7 +9,7 @@
 
 struct repeat {
     struct session session;
-    struct buffer step_requests; // the record ids of all that retry_chain_sign() has signed
+    struct buffer step_requests; // the record ids from retry_chain_sign(), until retry_chain_await()
     struct arena arena;          // retry_reset() clears this member and those after it
     bool is_again;               // the run has succeeded, and is repeated as a whole
     bool is_step;                // its requests are submitted together with those of other steps
@@ -65,5 +65,8 @@ void retry_chain_sign(struct repeat *repeat, const struct run_request *requests,
 int retry_chain_await(struct repeat *repeat) WARN_UNUSED;
 // Checks that the chain can follow an --again, and keeps the request to the nodes of the run.
 int retry_chain_again(struct repeat *repeat) WARN_UNUSED;
+// Fails if the chain of `run` is serial and another chain run of it is under way. `is_whole` is true if `run`
+// stands for its chain run.
+int retry_chain_check_serial(struct repeat *repeat, bool is_whole) WARN_UNUSED;
 
 #endif

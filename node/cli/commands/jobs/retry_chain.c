@@ -2,12 +2,14 @@
 #include "node/cli/commands/jobs/retry.h"
 
 #include "node/cli/client/chain_proof.h"
+#include "node/cli/client/chain_roots.h"
 #include "node/cli/client/chain_text.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/commands/jobs/run_chain.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
@@ -34,6 +36,29 @@ bool retry_chain_is_meant(struct repeat *repeat, struct chain_view *view)
         return strcmp(view->chain.job, run->job) == 0 && view->chain.status != LEDGER_OK;
     return reason_code(run->reason) == REASON_UPSTREAM_TASK_NOT_OK ||
            (step && step->step == CONTROL_STEP_NOT_REACHED);
+}
+
+// A chain run without an id has not begun: its first job waits for its turn.
+static int refuse_other(void *own_root, const struct chain_view *open)
+{
+    if (!open->chain.has_run || chain_key_tag(&open->chain.root) == chain_key_tag(own_root))
+        return COMMAND_DONE;
+    return print_failure("%s is under way, and --serial-chain allows one at a time; retry when it has ended, "
+                         "or use `katydid cancel %s`",
+                         chain_text_name(open).text, chain_text_id(open).text);
+}
+
+int retry_chain_check_serial(struct repeat *repeat, bool is_whole)
+{
+    CLEANUP(chain_view_deinit) struct chain_view view = {0};
+    struct session *session = &repeat->session;
+    // The scheduler itself holds back a retry of the first job.
+    if (!load_view(repeat, &view) || (!is_whole && strcmp(view.chain.job, repeat->run->job) == 0))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(session_find_job(session, view.chain.job));
+    if (!session->view.row || !session->view.signed_.definition.is_serial_chain)
+        return COMMAND_DONE;
+    return chain_roots_each_open(&session->client, view.chain.job, refuse_other, &view.chain.root);
 }
 
 int retry_chain_again(struct repeat *repeat)
@@ -168,6 +193,7 @@ int retry_chain_await(struct repeat *repeat)
         RETURN_IF_ERROR(client_query(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text},
                                      CONTROL_REPLY_RUN, &reply));
     }
+    buffer_clear(&repeat->step_requests);
     return COMMAND_DONE;
 }
 

@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/cli/client/chain_proof.h"
+#include "node/cli/client/chain_roots.h"
 #include "node/cli/client/chain_text.h"
 #include "node/cli/client/changes.h"
 #include "node/cli/client/run_search.h"
@@ -34,6 +35,12 @@ struct backfill {
     struct repeat repeat; // holds the session, whose job changes with each step that is retried
     char job[NAME_JOB_SIZE];
     bool is_at_most_once, is_per_node, has_steps;
+    bool takes_turns;            // chain runs are continued, and only one at a time
+    struct run_request *request; // borrowed; signed for each range
+    struct chain_turn {
+        struct ledger_root root; // of the serial chain run that must end before the next goes on, or zero
+        struct print_text name;
+    } turn;
     json_t *incomplete; // owned; one object for each such due time
     bool has_obstacle;  // one of them cannot be completed
     struct preview preview;
@@ -171,6 +178,47 @@ static void notice_chain(const struct backfill_due *due, const struct chain_view
     print_notice("%s: %s: %s", time, chain_text_name(view).text, reason_text(view->chain.reason).text);
 }
 
+static int note_turn(void *context, const struct chain_view *view)
+{
+    struct backfill *backfill = context;
+    backfill->turn = (struct chain_turn){view->chain.root, chain_text_name(view)};
+    return COMMAND_DONE;
+}
+
+// Waits for the chain run of `turn`, if any. That time does not count against the lifetime of the request.
+static int await_turn(struct backfill *backfill)
+{
+    CLEANUP(chain_view_deinit) struct chain_view view = {0};
+    struct run_request *request = backfill->request;
+    const struct chain_turn turn = backfill->turn;
+    if (ledger_root_is_zero(&turn.root))
+        return COMMAND_DONE;
+    print_notice("waiting for %s, because of --serial-chain; if you interrupt this, repeat the command",
+                 turn.name.text);
+    RETURN_IF_ERROR(retry_chain_await(&backfill->repeat));
+    RETURN_IF_ERROR(
+        run_chain_await(&backfill->repeat.session.client, backfill->job, &turn.root, request, &view));
+    if (view.chain.status == LEDGER_OPEN)
+        return print_failure("%s makes no progress; see `katydid runs %s --chain`, then repeat this command",
+                             turn.name.text, name_short_job(backfill->job));
+    backfill->turn = (struct chain_turn){0};
+    const int64_t waited_ms = clock_wall_ms() - request->not_before_ms;
+    request->not_before_ms += waited_ms;
+    request->not_after_ms += waited_ms;
+    return COMMAND_DONE;
+}
+
+// Waits until no chain run of the job is open, and gives the turn to that of `view`.
+static int acquire_turn(struct backfill *backfill, const struct chain_view *view)
+{
+    do {
+        RETURN_IF_ERROR(await_turn(backfill));
+        RETURN_IF_ERROR(
+            chain_roots_each_open(&backfill->repeat.session.client, backfill->job, note_turn, backfill));
+    } while (!ledger_root_is_zero(&backfill->turn.root));
+    return note_turn(backfill, view);
+}
+
 // Continues a chain run that has ended without success. If its outcome is not known, it is run from its
 // start.
 static int complete_chain(struct backfill *backfill, struct backfill_due *due, const struct chain_view *view,
@@ -216,7 +264,11 @@ static int check_chain(struct backfill *backfill, struct backfill_due *due)
     json_array_append_new(backfill->incomplete,
                           json_pack("{s:o, s:o, s:o}", "due", document_time(due->due_ms), "outcome",
                                     document_outcome(view.chain.status), "retried", retried));
-    if (view.chain.status != LEDGER_OPEN && complete_chain(backfill, due, &view, retried) != COMMAND_DONE)
+    if (view.chain.status == LEDGER_OPEN)
+        return COMMAND_DONE;
+    if (backfill->takes_turns && chain_view_can_continue(&view))
+        RETURN_IF_ERROR(acquire_turn(backfill, &view));
+    if (complete_chain(backfill, due, &view, retried) != COMMAND_DONE)
         backfill->has_obstacle = true;
     return COMMAND_DONE;
 }
@@ -376,6 +428,8 @@ int run_backfill(const struct command_line *line)
         return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
     RETURN_IF_ERROR(read_range(line, backfill));
     RETURN_IF_ERROR(list_dues(name_short_job(view->job), backfill));
+    backfill->request = &request;
+    backfill->takes_turns = definition->is_serial_chain && !command_line_has(line, "param");
     backfill->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     backfill->is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
     if (backfill->is_at_most_once && !command_line_has(line, "missing"))
@@ -391,5 +445,7 @@ int run_backfill(const struct command_line *line)
     if (count_ranges(backfill) > RANGE_COUNT_MAX)
         return print_failure("the missing runs form %zu ranges; at most %d can be requested at once",
                              count_ranges(backfill), RANGE_COUNT_MAX);
+    if (count_ranges(backfill))
+        RETURN_IF_ERROR(await_turn(backfill));
     return request_backfill(line, session, backfill, &request);
 }
