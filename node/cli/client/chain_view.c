@@ -4,6 +4,7 @@
 #include "node/cli/output/print.h"
 #include "node/ledger/run_outcome.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 void chain_view_deinit(struct chain_view *view)

@@ -6,6 +6,7 @@
 #include "node/cli/commands/jobs/chain_values.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "proto/reason/reason.h"
 #include "proto/record/parameters.h"
 
 #include <stdio.h>

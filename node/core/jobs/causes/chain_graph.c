@@ -9,6 +9,7 @@
 #include "proto/base/text.h"
 #include "proto/record/features.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 void chain_graph_deinit(struct chain_graph *graph)

@@ -7,6 +7,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "proto/base/sorted_array.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 struct walk { // a breadth-first search

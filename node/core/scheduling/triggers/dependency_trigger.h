@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 struct job;
+struct ledger_root;
 struct schedule;
 
 extern const struct backlog_source DEPENDENCY_TRIGGER_SOURCE;
