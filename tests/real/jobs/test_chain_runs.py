@@ -187,6 +187,17 @@ class ChainRuns(fleet_case.FleetCase):
         self.assertEqual([line.split()[0] for line in self.log("left")], ["main/first", "end"] * 3)
         self.assertIn("waiting for chain run", answer.stderr)
 
+    def test_clean_up_waits_for_the_slowest_node_of_a_retry(self):
+        self.fleet.join("two", self.node)
+        log, fixed = self.fleet.path("order"), self.fleet.path("fixed")
+        self.node.add("first", "--spread", "all", "--shell", f"test -e {fixed} && (test $KATYDID_NODE = one || sleep 1.5)")
+        self.node.add("next", "--after", "first", "--spread", "all", "--shell", f"echo next >> {log}")
+        self.node.add("sweep", "--after", "next", "--outcome", "any", "--shell", f"echo sweep >> {log}")
+        self.node.run("run", "first", "--chain", status=fleet.FAILED)
+        self.toggle("fixed")
+        self.node.run("retry", "first", "--chain")
+        self.assertEqual(self.log("order"), ["sweep", "next", "next", "sweep"])
+
     def test_serial_chain_is_refused_where_it_cannot_hold(self):
         self.node.add("first", "--serial-chain", "--", "true")
         self.assertIn("serial_chain: yes", self.node.run("export").stdout)

@@ -7,9 +7,12 @@
 // until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/content/task_index.h"
 #include "node/core/jobs/job/event_log.h"
@@ -21,6 +24,7 @@
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/core/requests/runs/run_tally.h"
+#include "node/ledger/chain_key.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/history_node_runs.h"
 #include "node/ledger/history_page.h"
@@ -319,6 +323,45 @@ static bool may_write(struct ingest *ingest, const struct answer *answer, const 
     return false;
 }
 
+// Returns true if a valid retry of `earlier`, a job on every node, will replace the record of a task that was
+// not reached. A node that does not run that job follows its summary.
+static bool is_reopened_by(const struct ingest *ingest, const struct history_item *task,
+                           const struct job *earlier)
+{
+    const struct node_id *node = &task->key.target;
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&ingest->self->table, earlier->name, RUN_REQUEST_RUN, row));) {
+        const struct run_request *retry = &row->body;
+        if (table_run_request_is_denied(row) || retry->not_after_ms < ingest->self->wall_ms ||
+            stamp_wall_ms(retry->stamp) <= task->root.pass.at_ms ||
+            chain_key_tag(&retry->root) != chain_key_tag(&task->root))
+            continue;
+        if (!retry->target_count || node_id_is_among(node, retry->targets, retry->target_count) ||
+            !jobs_runs_on(ingest->jobs, earlier, node))
+            return true;
+    }
+    return false;
+}
+
+// Returns true if a later pass has reached some tasks of the run, and is on its way to others.
+static bool awaits_pass(const struct ingest *ingest, const struct job *job, const struct history_item *run)
+{
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
+    if (!pass_of(run).at_ms)
+        return false;
+    chain_graph_add(&graph, job);
+    chain_graph_add_earlier(&graph, ingest->jobs);
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        if (task->run_count || reason_code(task->reason) != REASON_UPSTREAM_TASK_NOT_OK ||
+            fleet_is_offline(ingest->fleet, &task->key.target))
+            continue;
+        for (size_t i = 1; i < graph.count; i++)
+            if (graph.jobs[i]->spec.is_per_node && is_reopened_by(ingest, task, graph.jobs[i]))
+                return true;
+    }
+    return false;
+}
+
 // Returns true if the run needs no further check until another of its records arrives.
 static bool settle(struct ingest *ingest, struct answer *answer, const struct job *job,
                    struct inquiry *inquiry)
@@ -354,6 +397,8 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
                            is_writer(ingest, job, LEDGER_OK);
         return false;
     }
+    if (awaits_pass(ingest, job, run))
+        return false;
     item->ended_ms = outcome.status == LEDGER_OPEN ? 0 : item->ended_ms ? item->ended_ms : wall_ms;
     if (!may_write(ingest, answer, job, inquiry, outcome.status))
         return is_ok && await_writer(ingest, answer, inquiry);

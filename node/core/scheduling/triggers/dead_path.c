@@ -125,7 +125,12 @@ static void close_task(struct schedule *schedule, struct job *job, const struct 
         job->triggers[of->index].join
             ? stored_joins_find(joins_update(schedule->sources, job, of->index), &cause)
             : NULL;
-    const struct ledger_root root = completions_derive_root(of, view, &index, 1);
+    struct ledger_root root = completions_derive_root(of, view, &index, 1);
+    for (size_t i = 0; of->trigger->all && !of->window && i < view->count;
+         i++) // the retry of any input ends here
+        if (upstream_has_key(&view->results[i], &shared) &&
+            upstream_is_named(of->trigger, job->name, view->results[i].job, true))
+            ledger_pass_merge(&root.pass, view->results[i].root.pass);
     if (attempts_is_handled(&job->attempts, &key) || (known && known->root.pass.at_ms >= root.pass.at_ms) ||
         (joined && !joins_is_open(joined, of->trigger)))
         return;
@@ -183,7 +188,9 @@ static void decide_step(struct schedule *schedule, struct job *job, const struct
     if (fires ? !is_join : !may_have_begun || !completions_records_unreached(schedule->sources, job))
         return;
     const struct hash cause = upstream_single_cause(of->trigger->outcome, result);
-    if (is_join || of->has_alternatives || !upstream_has_begun(result) || !backlog_is_responsible(job))
+    // A retry on several nodes may outlast its request, for which alone the summary waits.
+    if (is_join || of->has_alternatives || !upstream_has_begun(result) || result->root.pass.is_partial ||
+        !backlog_is_responsible(job))
         ask_fleet(schedule, job, &result->root,
                   (struct dead_path_question){!fires || has_pass, has_pass, of->index});
     else if (!has_other_run(schedule, of, view, result) &&
