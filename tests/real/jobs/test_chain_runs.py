@@ -198,6 +198,15 @@ class ChainRuns(fleet_case.FleetCase):
         self.node.run("retry", "first", "--chain")
         self.assertEqual(self.log("order"), ["sweep", "next", "next", "sweep"])
 
+    def test_clean_up_follows_a_cancel_between_two_attempts(self):
+        self.define(first="node: one", left="after: {job: first}, spread: all", sweep="after: {job: left, outcome: any}")
+        self.node.run("set", "first", "--retries", "2", "--retry-delay", "1h")
+        self.toggle("first.bad")
+        self.node.run("run", "first")
+        fleet.wait_until(lambda: any(run.get("exit_code") == 1 for run in self.node.ask("runs", "first")["items"]), 10, "the retry waits")
+        self.node.run("cancel", "first")
+        fleet.wait_until(lambda: self.log("sweep"), 20, "the clean-up has run")
+
     def test_serial_chain_is_refused_where_it_cannot_hold(self):
         self.node.add("first", "--serial-chain", "--", "true")
         self.assertIn("serial_chain: yes", self.node.run("export").stdout)

@@ -109,13 +109,21 @@ static size_t find_obstacle(const struct schedule *schedule, const struct upstre
     return must_wait && ended_count < of->trigger->job_count ? view->count : obstacle;
 }
 
+// A first run that is cancelled between two attempts reads like one that never started. Only the history
+// tells them apart, which a task does not ask for, so the chain run counts as begun.
+static struct upstream_result task_input(struct upstream_result result)
+{
+    result.end = result.status == LEDGER_CANCELLED ? UPSTREAM_RAN : result.end;
+    return result;
+}
+
 // Closes this node's task in a run that other nodes may start, and that would otherwise wait for it. The
 // record is provisional (attempts_is_provisional), so the task still starts after a retry, or a backfill that
 // completes its join.
 static void close_task(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
                        const struct completions_view *view, size_t index)
 {
-    struct upstream_result input = view->results[index];
+    struct upstream_result input = task_input(view->results[index]);
     const struct upstream_key shared = upstream_key_of(of, &input);
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
                                                : upstream_single_cause(of->trigger->outcome, &input);
@@ -147,7 +155,7 @@ static void decide_task(struct schedule *schedule, struct job *job, const struct
         (of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK &&
          !completions_has_next_step(schedule->sources, job->name)))
         return;
-    const struct upstream_result *result = &view->results[index];
+    const struct upstream_result input = task_input(view->results[index]), *result = &input;
     if (completions_is_per_node(view->items[index]))
         close_task(schedule, job, of, view, index);
     else if (upstream_has_begun(result) && !of->window && !of->has_alternatives &&
