@@ -111,6 +111,15 @@ static void load_record(struct core *core, struct bytes envelope)
         sync_wait(&core->net, &no_node, envelope);
 }
 
+// Reads a time that a step of the schema has stored.
+static int64_t decimal_of(struct bytes digits)
+{
+    int64_t number = 0;
+    for (size_t i = 0; i < MIN_OF(digits.size, (size_t)15); i++)
+        number = number * 10 + (digits.data[i] - '0');
+    return number;
+}
+
 static void load_row(struct core *core, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RECORD) {
@@ -127,7 +136,9 @@ static void load_row(struct core *core, const struct event_row *row)
     if (row->kind != EVENT_ROW_META)
         ledger_apply_row(&core->ingest, row);
     else if (strcmp(row->is.meta.key, "unpinned") == 0)
-        low_water_load_unpinned(&core->jobs, row->is.meta.value);
+        core->jobs.unpinned_ms = decimal_of(row->is.meta.value);
+    else if (strcmp(row->is.meta.key, "unchained") == 0)
+        core->sources.completions.unchained_ms = decimal_of(row->is.meta.value);
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strcmp(row->is.meta.key, INQUIRY_UNCONFIRMED_META) == 0)

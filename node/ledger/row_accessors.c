@@ -138,7 +138,12 @@ int64_t row_result_order_ms(const struct ledger_result *result)
 {
     if (run_kind_of(&result->occurrence) == RUN_CALENDAR)
         return ledger_result_due_ms(result, result->count - 1);
-    return round_order_ms(&result->root.round, result->started_ms ? result->started_ms : result->ended_ms);
+    int64_t own_ms = result->started_ms ? result->started_ms : result->ended_ms;
+    // One day of a backfill does not make up for another, so a success counts from the time of its request.
+    if (result->status == LEDGER_OK && result->root.pass.at_ms && !result->root.round.number &&
+        ledger_root_is_calendar(&result->root))
+        own_ms = MIN_OF(own_ms, result->root.pass.at_ms);
+    return round_order_ms(&result->root.round, own_ms);
 }
 
 int64_t row_skip_order_ms(const struct ledger_skip *skip)

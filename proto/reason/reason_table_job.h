@@ -112,6 +112,11 @@
     ROW(STEP_BY_WINDOW, OTHER, \
         "it joins by window, and so begins a chain run of its own|; see `katydid why {job:job}`") \
     ROW(STEP_REMOVED, OTHER, "it was removed from the chain") \
+    ROW(STEP_CUT_OFF, OTHER, "an edit of the dependencies cut it off from its chain run") \
+    ROW(STEP_GIVEN_UP, OTHER, "its chain run has stopped waiting for it") \
+    ROW(JOIN_ENDED, OTHER, "it stopped waiting for its other inputs") \
+    ROW(AFTER_START, OTHER, "an earlier attempt or task had run") \
+    ROW(BESIDE_RUN, OTHER, "the previous run had not ended") \
     ROW(STEP_UNKNOWN, OTHER, "its outcome is unknown: no reachable node has it in its history") \
     ROW(STEP_RUNS_ONCE, OTHER, \
         "it has already run for this chain, with the earlier inputs|; `katydid retry {job:job} --again` repeats it") \

@@ -211,6 +211,9 @@ static const char *const STEPS[] = {
     // `root` becomes the tag of the chain run (ledger/chain_key.h). Tags are times, so new items share the
     // last page.
     ("ALTER TABLE item ADD is_unreached INTEGER NOT NULL DEFAULT 0;"
+     // Earlier failures must not start a clean-up now.
+     "INSERT OR REPLACE INTO meta SELECT 'unchained', CAST(at AS BLOB) FROM item WHERE status > 0 AND at < "
+     "1000 * strftime('%s') + 1000 ORDER BY at DESC LIMIT 1;"
      "CREATE INDEX item_unreached ON item (root, job) WHERE is_unreached;"
      "CREATE INDEX item_chain ON item (root) WHERE " SCHEMA_IS_OF_CHAIN ";"),
     // The lists of a result, which are kept like its collected files.

@@ -156,10 +156,12 @@ class ChainRuns(fleet_case.FleetCase):
         self.define(**DIAMOND)
         self.toggle("left.2025-06-02")
         self.assertRegex(self.node.run("run", "first", *DAYS, "--wait", status=fleet.FAILED).stderr, "2025-06-02.*step left")
+        self.assertIn("left", self.node.run("status", status=fleet.FAILED).stdout)
         self.toggle("left.2025-06-02")
         answer = self.node.ask("run", "first", *DAYS, "--missing", "--chain")
         self.assertEqual([day["retried"] for day in answer["incomplete"]], [["left"]])
         self.assertEqual(self.starts(), "34634")
+        self.node.run("status")
         self.assertIn("nothing is missing", self.node.run("run", "first", *DAYS, "--missing").stderr)
 
     def test_serial_chain_refuses_a_retry_beside_another_chain_run(self):
@@ -206,6 +208,49 @@ class ChainRuns(fleet_case.FleetCase):
         fleet.wait_until(lambda: any(run.get("exit_code") == 1 for run in self.node.ask("runs", "first")["items"]), 10, "the retry waits")
         self.node.run("cancel", "first")
         fleet.wait_until(lambda: self.log("sweep"), 20, "the clean-up has run")
+
+    def test_run_that_is_dropped_beside_another_starts_no_clean_up(self):
+        self.toggle("first.slow")
+        self.define(first="node: one", sweep="after: {job: first, outcome: any}", alarm="after: {job: first, outcome: not-ok}")
+        self.node.run("run", "first")
+        fleet.wait_until(lambda: self.log("first"), 20, "the first step runs")
+        self.node.run("pause", "first")
+        self.node.run("set", "first", "--every", "1s")
+        fleet.wait_until(lambda: self.log("alarm"), 30, "the skipped due time is reported")
+        self.assertEqual(self.node.runs("sweep"), [])
+        self.node.run("cancel", "first")
+        fleet.wait_until(lambda: self.log("sweep"), 20, "the clean-up has run")
+
+    def test_steps_that_leave_during_a_run(self):
+        gate = self.fleet.path("gate")
+        self.node.add("first", "--", "true")
+        self.node.add("left", "--after", "first", "--shell", f"touch {gate}; while test -e {gate}; do sleep 0.1; done")
+        self.define(right="after: {job: left}", merge="after: {job: right}", sweep=DIAMOND["sweep"])
+        for edit, outcome in (("rm", "right"), "cancelled"), (("set", "merge", "--after", "first"), "missed"):
+            chain = self.node.ask("run", "first", "--wait")["run"]
+            fleet.wait_until(lambda: os.path.exists(gate), 20, "the second step runs")
+            self.node.run(*edit)
+            os.remove(gate)
+            self.assertEqual(fleet.wait_until(lambda: self.chains(chain)[0]["outcome"], 20, "the chain run ends"), outcome)
+            self.assertEqual(self.starts(), "00001")
+            self.toggle("sweep")
+            if outcome == "cancelled":
+                self.node.run("set", "merge", "--after", "left")
+        self.assertIn("merge", self.node.run("status", status=fleet.FAILED).stdout)
+        self.node.run("retry", chain, "--chain")
+        self.assertEqual(self.starts(), "00011")
+
+    @released.may_join
+    def test_upgrade_starts_no_clean_up_for_an_earlier_failure(self):
+        old = self.fleet.join("old", self.node, binary=released.binary("1.1.0"))
+        self.define(first="node: old", left=DIAMOND["left"] + ", node: old", sweep="after: {job: left, outcome: any}, node: old")
+        self.toggle("first.bad")
+        self.node.run("run", "first", "--wait", status=fleet.FAILED)
+        old.stop()
+        old.binary = self.node.binary
+        old.start()
+        old.run("run", "first", "--chain", status=fleet.FAILED)
+        self.assertEqual(len(self.log("sweep")), 1)
 
     def test_serial_chain_is_refused_where_it_cannot_hold(self):
         self.node.add("first", "--serial-chain", "--", "true")

@@ -52,6 +52,16 @@ class Each(fleet_case.FleetCase):
         self.a.run("set", "work", "--unset", "each")
         self.assertEqual({job["spread"] for job in self.a.ask("jobs")}, {"one"})
 
+    def test_again_repeats_all_items(self):
+        self.define("test ! -e $KATYDID_ITEM.bad")
+        self.write(["x", "y"])
+        self.chain()
+        (self.here / "y.bad").touch()
+        self.a.run("retry", "work", "--again", "--chain", status=fleet.FAILED)
+        (self.here / "y.bad").unlink()
+        self.a.run("retry", "list", "--chain")
+        self.assertEqual((self.lines("starts"), len(self.a.ended("sum", "ok"))), (list("xxyyy"), 2))
+
     def test_lists_that_start_no_task(self):
         self.define("true", "--each-max", "2")
         self.write([])

@@ -190,7 +190,7 @@ class Chaos:
         return view
 
     def _collect(self):
-        transfers = self.transfers.evidence()
+        transfers = self.transfers.evidence(self.faults)
         finished = [execution["run"] for execution in read_witness(self.workload.witness)
                     if execution["outcome"] and execution["due"] <= self.end]
         samples = [self.rng.sample(finished, min(len(finished), LOG_SAMPLE_COUNT)) for _ in self.nodes]

@@ -393,11 +393,15 @@ def wrong_files(evidence):
         yield from (f"{node} saw other bytes in transfer {number}" for node, seen in transfer["seen"] if seen != transfer["hash"])
 
 
+def disabled_during(transfer, faults):
+    return {name for fault in faults for name in fault["disabled"]
+            if fault["kind"] != "machine_stall" and 0 <= fault["begin"] - transfer["at"] < SETTLE_S}
+
+
 def lost_transfers(evidence):
     """A file reaches every node, unless the next fault disables that node, which may kill or skip the command."""
     for number, transfer in enumerate(evidence["transfers"]):
-        excused = {name for fault in evidence["faults"] for name in fault["disabled"]
-                   if fault["kind"] != "machine_stall" and 0 <= fault["begin"] - transfer["at"] < SETTLE_S}
+        excused = disabled_during(transfer, evidence["faults"])
         for node in sorted(set(evidence["nodes"]) - {node for node, _ in transfer["seen"]}):
             yield Excuse.TRANSFER_DISABLED if node in excused else f"transfer {number} did not reach {node}"
 

@@ -8,6 +8,8 @@ import time
 from pathlib import Path
 
 from faulty_program import EXITS
+import chaos_rules
+import history
 from fleet import USER
 
 SIZE_BYTES = 2_500_000  # several pieces
@@ -41,8 +43,21 @@ class Transfers:
         if number % 4 == 0:
             self.upgrading.append(self._start("upgrade", self.folder))
 
-    def evidence(self):
+    def _dismiss_killed(self, faults):
+        """`status` rightly reports a command that a fault has killed. Dismisses those, and no other failure."""
+        node = self.fleet.nodes["n1"]
+        for sent, command in zip(self.sent, self.commands):
+            if "name" not in sent and command.poll() is not None:
+                sent["name"] = json.loads(command.stdout.read() or "{}").get("name")
+            killed = {(name, "lost") for name in chaos_rules.disabled_during(sent, faults)}
+            if killed and sent.get("name"):
+                tasks = history.of_nodes((node.ask("runs", sent["name"], status=None) or {"items": []})["items"])
+                if {(task["node"], task["outcome"]) for task in tasks if task["outcome"] != "ok"} <= killed and tasks:
+                    node.run("cancel", sent["name"])
+
+    def evidence(self, faults):
         """Cancels the upgrades, as an operator would, and returns what chaos_rules.py describes."""
+        self._dismiss_killed(faults)
         while self.upgrading:
             command = self.upgrading.pop(0)
             command.send_signal(signal.SIGINT)

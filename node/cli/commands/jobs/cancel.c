@@ -83,7 +83,8 @@ static int sign_chain(void *context, const struct chain_view *view)
     json_t *cancelled = json_array(), *clean_ups = json_array(), *left = json_array();
     for (size_t i = 0; i < view->count; i++) {
         const struct control_run *step = &view->steps[i];
-        if (step->step == CONTROL_STEP_OUTSIDE || run_status_of_reply(step) != LEDGER_OPEN)
+        const bool is_open = run_status_of_reply(step) == LEDGER_OPEN || step->offline_count;
+        if (step->step == CONTROL_STEP_OUTSIDE || !is_open)
             continue;
         json_t *list = clean_ups;
         if (!step->is_clean_up)
@@ -99,7 +100,7 @@ static int sign_chain(void *context, const struct chain_view *view)
                       json_array_size(cancelled) ? "requested cancellation of" : "cancelled no step of",
                       chain_text_name(view).text);
     add_names(&cancellation->lines, "steps to stop", cancelled);
-    add_names(&cancellation->lines, "clean-up that still runs", clean_ups);
+    add_names(&cancellation->lines, "clean-up, which is not cancelled", clean_ups);
     add_names(&cancellation->lines, "not cancelled", left);
     json_array_append_new(
         cancellation->chains,

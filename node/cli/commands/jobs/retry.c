@@ -406,7 +406,7 @@ int retry_request(const struct command_line *line, struct repeat *repeat, const 
         RETURN_IF_ERROR(retry_tasks_keep_files(repeat));
     if (request->payload_bytes)
         RETURN_IF_ERROR(load_payload(repeat));
-    if (!is_per_node && !repeat->is_again)
+    if (!is_per_node)
         RETURN_IF_ERROR(retry_tasks_choose(repeat));
     RETURN_IF_ERROR(repeat->is_again ? retry_chain_again(repeat) : name_round(repeat, is_per_node));
     if (repeat->target_count) {

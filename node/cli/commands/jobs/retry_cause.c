@@ -206,6 +206,7 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     request->variable_count = old.variable_count;
     request->data = old.data;
     request->upstream_files = old.upstream_files;
+    request->list = old.list;
     request->payload_bytes = old.payload_bytes;
     request->targets = old.targets;
     request->target_count = old.target_count;

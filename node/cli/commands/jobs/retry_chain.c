@@ -41,7 +41,11 @@ bool retry_chain_is_meant(struct repeat *repeat, struct chain_view *view)
 // A chain run without an id has not begun: its first job waits for its turn.
 static int refuse_other(void *own_root, const struct chain_view *open)
 {
-    if (!open->chain.has_run || chain_key_tag(&open->chain.root) == chain_key_tag(own_root))
+    bool is_cleaning_up = false;
+    for (const struct control_run *step = open->steps; step < open->steps + open->count; step++)
+        is_cleaning_up |= step->is_clean_up && step->has_run && run_status_of_reply(step) == LEDGER_OPEN;
+    if (!open->chain.has_run ||
+        (chain_key_tag(&open->chain.root) == chain_key_tag(own_root) && !is_cleaning_up))
         return COMMAND_DONE;
     return print_failure("%s is under way, and --serial-chain allows one at a time; retry when it has ended, "
                          "or use `katydid cancel %s`",
@@ -77,9 +81,7 @@ int retry_chain_again(struct repeat *repeat)
             return print_failure(
                 "the file list of a successful run of %s is not kept; `touch` the files to run them again",
                 repeat->job);
-    if (definition_has_each(&repeat->session.view.signed_.definition))
-        return print_failure("%s takes a list, which --again cannot pass; repeat the step that writes it",
-                             repeat->job);
+
     if (repeat->has_node_inputs)
         return print_failure(
             "each node of %s has its own inputs, which --again cannot pass; repeat the step before it",

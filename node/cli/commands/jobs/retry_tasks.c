@@ -120,7 +120,7 @@ static void filter_done_nodes(struct repeat *repeat)
 static int choose_items(struct repeat *repeat, const struct definition *definition)
 {
     struct run_request *request = &repeat->request;
-    if (repeat->run->trigger == OCCURRENCE_RUN_REQUEST)
+    if (repeat->run->trigger == OCCURRENCE_RUN_REQUEST && !request->list.content.size_bytes)
         return print_failure("no upstream run started that run of %s, so it has no list; retry the run that "
                              "%s started, or run that job again",
                              repeat->job, name_short_job(definition->each.job));
@@ -133,7 +133,7 @@ static int choose_items(struct repeat *repeat, const struct definition *definiti
     for (size_t i = 0; i < repeat->tasks.count; i++) {
         const struct control_run *task = &repeat->tasks.rows[i];
         const uint32_t index = task->task_number - 1;
-        if (run_status_of_reply(task) == LEDGER_OK &&
+        if (!repeat->is_again && run_status_of_reply(task) == LEDGER_OK &&
             task->list_tag == values_list_tag(&request->list, definition->each.key) &&
             index < request->list.count) {
             done[index / 8] |= (uint8_t)(1U << index % 8);
@@ -150,6 +150,8 @@ int retry_tasks_choose(struct repeat *repeat)
 {
     if (definition_has_each(&repeat->session.view.signed_.definition))
         return choose_items(repeat, &repeat->session.view.signed_.definition);
+    if (repeat->is_again)
+        return COMMAND_DONE;
     const bool needs_nodes = repeat->session.view.signed_.definition.fanout.kind == SPREAD_NODES;
     struct run_request *request = &repeat->request;
     if (needs_nodes)

@@ -27,6 +27,7 @@ enum inquiry_kind {
     INQUIRY_LATE_TASKS,     // have all tasks of a failed fan-out run succeeded after all?
     INQUIRY_STEP,           // has everything before this step of a chain run ended?
     INQUIRY_CHAIN,          // has this run of a serial chain ended? The detail is a bool, true until then.
+    INQUIRY_CUT_OFF, // has an edit cut steps off this chain run? The detail is the u32 of the last one.
     INQUIRY_KIND_COUNT,
 };
 

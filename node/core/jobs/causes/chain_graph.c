@@ -1,5 +1,7 @@
 #include "node/core/jobs/causes/chain_graph.h"
 
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
@@ -74,6 +76,37 @@ void chain_graph_list_steps(struct trigger_sources *sources, const struct job *j
     for (size_t i = 1; i < graph.count; i++)
         if (completions_records_unreached(sources, graph.jobs[i]))
             buffer_add_u32(out, chain_key_step(graph.jobs[i]->name));
+}
+
+// A node that has no task of `job` follows its whole run.
+static bool is_retried(const struct jobs *jobs, const struct job *job, const struct ledger_root *root,
+                       const struct node_id *node, int64_t valid_ms)
+{
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&jobs->self->table, job->name, RUN_REQUEST_RUN, row));) {
+        const struct run_request *retry = &row->body;
+        if (table_run_request_is_denied(row) || retry->not_after_ms < valid_ms ||
+            stamp_wall_ms(retry->stamp) <= root->pass.at_ms ||
+            chain_key_tag(&retry->root) != chain_key_tag(root))
+            continue;
+        if (!retry->target_count || node_id_is_among(node, retry->targets, retry->target_count) ||
+            !job->spec.is_per_node || !jobs_runs_on(jobs, job, node))
+            return true;
+    }
+    return false;
+}
+
+bool chain_graph_is_reopened(const struct jobs *jobs, const struct job *job, const struct ledger_root *root,
+                             const struct node_id *node, bool is_by_tasks)
+{
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
+    chain_graph_add(&graph, job);
+    chain_graph_add_earlier(&graph, jobs);
+    for (size_t i = is_by_tasks; i < graph.count; i++)
+        if ((!is_by_tasks || graph.jobs[i]->spec.is_per_node) &&
+            is_retried(jobs, graph.jobs[i], root, node, is_by_tasks ? jobs->self->wall_ms : 0))
+            return true;
+    return false;
 }
 
 const char *chain_graph_find_old_node(const struct jobs *jobs)

@@ -10,6 +10,8 @@
 
 struct job;
 struct jobs;
+struct ledger_root;
+struct node_id;
 struct trigger_sources;
 
 struct chain_graph {
@@ -26,6 +28,10 @@ void chain_graph_add_earlier(struct chain_graph *graph, const struct jobs *jobs)
 void chain_graph_add_later(struct chain_graph *graph, struct trigger_sources *sources);
 // Appends the `steps` of a claim that begins a chain with `job`: those that will get a record.
 void chain_graph_list_steps(struct trigger_sources *sources, const struct job *job, struct buffer *out);
+// Returns true if a retry of `job`, or of a step before it, is later than the pass of `root` and concerns
+// `node`. With `is_by_tasks`, only unexpired ones of earlier jobs on every node count.
+bool chain_graph_is_reopened(const struct jobs *jobs, const struct job *job, const struct ledger_root *root,
+                             const struct node_id *node, bool is_by_tasks);
 // Returns the name of a node that is too old to record steps that were not reached, and passes; or NULL.
 const char *chain_graph_find_old_node(const struct jobs *jobs);
 

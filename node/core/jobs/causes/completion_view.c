@@ -4,6 +4,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
+#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -84,6 +85,22 @@ bool completions_ends_step(const struct trigger_sources *sources, const struct e
         if (completions_takes_all(sources, &sources->completions.downstreams[i], row_job(row)))
             return true;
     return false;
+}
+
+void completions_check_rewired(struct trigger_sources *sources, const struct event_row *row)
+{
+    enum { EDIT_MS = 1000 }; // time for the other records of one `apply` to arrive
+    struct self *self = sources->self;
+    const struct ledger_root root = row_root(row);
+    const int64_t own_ms = row->kind == EVENT_ROW_RESULT && row->is.result.started_ms
+                               ? row->is.result.started_ms - (int64_t)row->is.result.usage.waited_ms
+                               : row_written_ms(row);
+    const struct ledger_occurrence subject = inquiry_about_chain("", &root);
+    if (MAX_OF(root.time_ms ? root.time_ms : own_ms, root.pass.at_ms) <
+            sources->completions.rewired_ms + EDIT_MS &&
+        !ledger_root_is_zero(&root) && !fleet_is_worker(sources->fleet, &self->id))
+        inquiry_open(self, INQUIRY_CUT_OFF, &subject, inquiry_stagger_ms(self, EDIT_MS) + EDIT_MS / 2,
+                     sizeof(uint32_t));
 }
 
 bool completions_joins_again(const struct job *job)

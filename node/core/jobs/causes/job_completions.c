@@ -511,7 +511,9 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
     const bool is_task = run_target_of(&fields.occurrence.target) != RUN_ANY_NODE;
     if (is_task && !add_task(sources, row))
         return;
-    fields.had_own_task = !is_task && had_own_task(sources, &fields);
+    fields.had_own_task = !is_task &&
+                          !(row->kind == EVENT_ROW_SKIP && upstream_is_cut_off(row->is.skip.reason)) &&
+                          had_own_task(sources, &fields);
     if (fields.is_summary && fields.result.status == LEDGER_OK) // any other outcome may still rise
         summaries_open(sources->self, fields.occurrence)->is_done = true;
     if (is_untriggered(row)) // no outcome, so that it fires no trigger
@@ -558,6 +560,8 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 {
     struct event_row single;
     completions_refresh(sources);
+    if (sources->completions.rewired_ms && row_written_ms(row) > sources->completions.rewired_ms - 1000)
+        completions_check_rewired(sources, row);
     const bool is_used = sources->completions.downstream_count || sources->completions.replaced_count;
     for (uint32_t i = 0; is_used && row_single(row, i, &single); i++)
         add_run(sources, &single, i);

@@ -9,6 +9,7 @@
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/backlog.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
@@ -309,6 +310,18 @@ static void close_key(const struct pass *pass, struct join_key *key, enum ledger
     set_state(pass->sources, key, JOIN_DONE);
 }
 
+// Other inputs may still be running, so the record must start no clean-up (chains/cut_off_steps.c).
+static void end_key(const struct pass *pass, struct join_key *key, const struct ledger_skip *outcome)
+{
+    struct reason reason = {0};
+    reason_append(&reason, outcome->reason);
+    completions_refresh(pass->sources);
+    if (!key->key.end_ms && completions_has_next_step(pass->sources, pass->job->name) &&
+        !chain_graph_find_old_node(pass->sources->jobs))
+        reason_append(&reason, REASON_CONST(JOIN_ENDED));
+    close_key(pass, key, outcome->status, reason.packed);
+}
+
 void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigger,
                const struct ledger_skip *outcome)
 {
@@ -318,10 +331,11 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
                 joins_id(sources, job, trigger) == id))
         return;
     const struct pass pass = {sources, job, .of.index = trigger, .join = stored_joins_get(sources, id)};
+
     for (struct join_key *key = pass.join->keys; key < pass.join->keys + pass.join->count; key++)
         if (key->state <= JOIN_WAITING &&
             (key->is_own || key->arrived_ms > sources->self->wall_ms - REVIEW_MS))
-            close_key(&pass, key, outcome->status, outcome->reason);
+            end_key(&pass, key, outcome);
     stored_joins_clear(sources, pass.join);
 }
 

@@ -18,8 +18,14 @@ static bool is_wildcard(const char *pattern)
 
 enum upstream_end upstream_end_of(enum ledger_status status, const char *reason, bool is_first)
 {
+    const enum upstream_end unbegun =
+        reason_find(reason, REASON_BESIDE_RUN) ? UPSTREAM_BESIDE : UPSTREAM_UNBEGUN;
+    is_first = is_first && !reason_find(reason, REASON_AFTER_START) &&
+               !reason_find(reason, REASON_CANCELLED_BUT_CUT_OFF);
+    if (reason_find(reason, REASON_JOIN_ENDED))
+        return UPSTREAM_AFTERWARDS;
     if (!ledger_status_is(status, LEDGER_IS_NOT_RUN))
-        return is_first && status == LEDGER_CANCELLED ? UPSTREAM_UNBEGUN : UPSTREAM_RAN;
+        return is_first && status == LEDGER_CANCELLED ? unbegun : UPSTREAM_RAN;
     if (reason_find(reason, REASON_STEP_PASSED_OVER))
         return UPSTREAM_AFTERWARDS;
     switch (reason_code(reason)) {
@@ -31,9 +37,7 @@ enum upstream_end upstream_end_of(enum ledger_status status, const char *reason,
     case REASON_JOIN_FORGOTTEN:
         return UPSTREAM_UNBEGUN;
     default:
-        return !is_first                                   ? UPSTREAM_RAN
-               : reason_class(reason) == REASON_CLASS_BUSY ? UPSTREAM_BUSY
-                                                           : UPSTREAM_UNBEGUN;
+        return !is_first ? UPSTREAM_RAN : reason_class(reason) == REASON_CLASS_BUSY ? UPSTREAM_BUSY : unbegun;
     }
 }
 
@@ -46,6 +50,11 @@ bool upstream_is_unreached(const struct upstream_result *result)
 {
     return result->end == UPSTREAM_BLOCKED || result->end == UPSTREAM_NOT_TAKEN ||
            result->end == UPSTREAM_NO_OUTCOME;
+}
+
+bool upstream_is_cut_off(const char *reason)
+{
+    return reason_code(reason) == REASON_STEP_CUT_OFF || reason_code(reason) == REASON_STEP_REMOVED;
 }
 
 enum upstream_end upstream_end_after(const struct upstream_result *input)
@@ -92,8 +101,8 @@ struct upstream_result upstream_result_of(const struct event_row *row)
     // A task that was not reached, and runs after the retry of an earlier step, keeps its occurrence.
     const struct occurrence_id again = {in_pass(id.hash, root.pass.is_partial ? root.pass.at_ms : 0)};
     const bool is_result = row->kind == EVENT_ROW_RESULT;
-    const bool is_first =
-        ledger_root_begins_with(&root, own->due_ms, &own->cause) && !(is_result && row->is.result.started_ms);
+    const bool is_first = ledger_root_begins_with(&root, own->due_ms, &own->cause) &&
+                          !(is_result && (row->is.result.started_ms || row->is.result.attempt > 1));
     return (struct upstream_result){
         .occurrence = id,
         .round = row_round(row)->number ? occurrence_id_of_run(own) : again,
@@ -150,6 +159,8 @@ bool upstream_fires(const struct upstream_trigger *of, const struct upstream_res
     if (result->end == UPSTREAM_RAN || result->end == UPSTREAM_UNBEGUN)
         return true;
     const bool is_step = upstream_is_named(of->trigger, of->downstream, result->job, true);
+    if (result->end == UPSTREAM_BESIDE)
+        return !is_step || of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK;
     if (result->end == UPSTREAM_BUSY)
         return !is_step;
     return is_step && (of->trigger->outcome == DEFINITION_OUTCOME_ANY ||

@@ -28,6 +28,7 @@ enum upstream_end { // what a result means for the steps after it (scheduling/tr
     UPSTREAM_BLOCKED,   // the step was not reached, because an earlier one did not succeed
     UPSTREAM_NOT_TAKEN, // the step was not reached, and that is no failure
     UPSTREAM_UNBEGUN,   // a first step did not run: it fires the triggers that fit, and ends no other step
+    UPSTREAM_BESIDE,    // the same while its previous run goes on: it is reported, but starts no clean-up
     UPSTREAM_BUSY,      // a first step was skipped because its previous run goes on: it fires only hooks
     UPSTREAM_NO_OUTCOME,
     UPSTREAM_AFTERWARDS, // a join that was not reached has stopped waiting for a retry; no outcome either
@@ -54,6 +55,7 @@ struct upstream_result upstream_result_of(const struct event_row *row);
 enum upstream_end upstream_end_of(enum ledger_status status, const char *reason, bool is_first);
 bool upstream_has_begun(const struct upstream_result *result); // its chain run has
 bool upstream_is_unreached(const struct upstream_result *result);
+bool upstream_is_cut_off(const char *reason); // such a record stands for the tasks of all nodes
 // Return the end and the reason of a step that `input` does not trigger.
 enum upstream_end upstream_end_after(const struct upstream_result *input);
 struct reason upstream_explain_unreached(const struct upstream_result *input);

@@ -327,7 +327,7 @@ struct jobs {
     size_t deferred_count, deferred_capacity;
     size_t low_water_reads;          // disk queries for marks in progress; takeovers wait for them
     struct disk_read low_water_read; // their callbacks
-    int64_t unpinned_ms;             // see low_water_load_unpinned()
+    int64_t unpinned_ms; // Unix time up to which 1.0.0 has pruned even the runs of valid events and requests
     struct owners owners;
     struct outliers outliers;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct

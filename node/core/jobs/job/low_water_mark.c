@@ -54,12 +54,6 @@ void low_water_load(struct jobs *jobs, struct bytes encoded)
         low_water_note_gap(job, end.deleted_ms);
 }
 
-void low_water_load_unpinned(struct jobs *jobs, struct bytes value)
-{
-    for (size_t i = 0; i < MIN_OF(value.size, (size_t)15); i++)
-        jobs->unpinned_ms = jobs->unpinned_ms * 10 + (value.data[i] - '0');
-}
-
 static void store_omitted(struct jobs *jobs, const char *name, int64_t omitted_ms)
 {
     outbox_write(&jobs->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_OMITTED,

@@ -29,9 +29,6 @@ void low_water_adopt(struct jobs *jobs, struct job *job, int64_t mark_ms);
 // Stores the Unix time up to which a peer has left history out of anti-entropy. That becomes the mark unless
 // this node has those runs.
 void low_water_note_omitted(struct jobs *jobs, const char *name, int64_t omitted_ms);
-// Takes the meta value "unpinned": the Unix time, in decimal, up to which release 1.0.0 has pruned this
-// node's history. It did not keep the runs of valid events and requests.
-void low_water_load_unpinned(struct jobs *jobs, struct bytes value);
 
 // Returns true if the run for a cause that another node has dated `at_ms` may have been deleted.
 bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms);

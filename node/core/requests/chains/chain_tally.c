@@ -33,6 +33,16 @@ static struct chain_graph find_jobs(const struct ingest *ingest, const struct ch
     return graph;
 }
 
+// Adds the job and those that it names, which may have been deleted.
+static void add_to_filter(struct hash *filter, const char *job, const struct definition *definition)
+{
+    chain_key_add_step(filter, chain_key_step(job));
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        for (size_t k = 0;
+             upstream_is_step(&definition->triggers[i]) && k < definition->triggers[i].job_count; k++)
+            chain_key_add_step(filter, chain_key_step(definition->triggers[i].jobs[k]));
+}
+
 struct effect_query chain_tally_query(const struct ingest *ingest, const struct chain_subject *subject,
                                       const struct history *known)
 {
@@ -42,7 +52,7 @@ struct effect_query chain_tally_query(const struct ingest *ingest, const struct 
         .kind = EFFECT_QUERY_CAUSE, .job = "", .cause = chain_key_topic(tag), .limit = 1, .chain.tag = tag};
     chain_key_add_step(&query.chain.steps, chain_key_step(subject->job));
     for (size_t i = 0; i < graph.count; i++)
-        chain_key_add_step(&query.chain.steps, chain_key_step(graph.jobs[i]->name));
+        add_to_filter(&query.chain.steps, graph.jobs[i]->name, jobs_definition(ingest->jobs, graph.jobs[i]));
     for (size_t i = 0; known && i < known->step_count; i++)
         chain_key_add_step(&query.chain.steps, (uint32_t)known->steps[i]);
     return query;
@@ -53,7 +63,8 @@ static bool has_root(const void *root, const struct history_item *row)
 {
     const struct upstream_result result = {.root = ledger_root_of(&row->root, row->key.due_ms)};
     return upstream_has_key(&result, &(struct upstream_key){.root = *(const struct ledger_root *)root}) &&
-           !spread_task_of(&row->key.target).number;
+           !spread_task_of(&row->key.target).number &&
+           (row->run_count || !reason_find(row->reason, REASON_JOIN_ENDED));
 }
 
 void chain_tally_select(const struct ingest *ingest, const struct chain_subject *subject,
@@ -91,8 +102,7 @@ static struct chain_run run_of(const struct ingest *ingest, const struct history
                                  !has_started &&
                                      ledger_root_begins_with(&row->root, row->key.due_ms, &row->key.cause));
     return (struct chain_run){row, result,
-                              row->is_derived && tasks.offline_count &&
-                                  ingest->self->wall_ms <= tally_deadline_ms(ingest, row)};
+                              row->is_derived && tasks.offline_count && tally_awaits_offline(ingest, row)};
 }
 
 static bool begins_chain(const struct jobs *jobs, const struct history_item *row)
@@ -112,11 +122,12 @@ static int by_pass(const void *left, const void *right)
     return order ? order : ORDER_OF(a->row, b->row);
 }
 
-static struct chain_step *add_step(struct chain_tally *tally, const struct ingest *ingest, const char *name,
-                                   const struct history *history)
+static void add_step(struct chain_tally *tally, const struct ingest *ingest, const char *name,
+                     const struct history *history)
 {
     struct chain_step *step = APPEND(tally->steps, tally->count, tally->capacity);
-    *step = (struct chain_step){0};
+    *step = (struct chain_step){.job = jobs_find_present(ingest->jobs, name)};
+    hash_index_put(&tally->index, chain_key_step(name), tally->count);
     snprintf(step->name, sizeof step->name, "%s", name);
     for (size_t i = 0; i < history->count; i += 1 + history->items[i].task_count)
         if (strcmp(history->items[i].job, name) == 0)
@@ -125,18 +136,16 @@ static struct chain_step *add_step(struct chain_tally *tally, const struct inges
         step->has_beginning |= begins_chain(ingest->jobs, step->runs[i].row);
     if (step->run_count)
         qsort(step->runs, step->run_count, sizeof *step->runs, by_pass);
-    return step;
 }
 
-static void add_edges(struct chain_tally *tally, struct trigger_sources *sources,
-                      const struct chain_graph *graph)
+static void add_edges(struct chain_tally *tally, struct trigger_sources *sources)
 {
-    completions_refresh(sources);
-    for (size_t from = 0; from < graph->count; from++)
-        NAME_INDEX_FOR_EACH (i, &sources->completions.index, graph->jobs[from]->name) {
+    for (size_t from = 0; from < tally->count; from++)
+        NAME_INDEX_FOR_EACH (i, &sources->completions.index, tally->steps[from].name) {
             const struct completions_downstream *downstream = &sources->completions.downstreams[i];
-            const size_t found = hash_index_get(&graph->index, downstream->job->index);
-            if (!found || !completions_is_step_after(downstream, graph->jobs[from]->name))
+            const size_t found = hash_index_get(&tally->index, chain_key_step(downstream->job->name));
+            if (!found || tally->steps[found - 1].job != downstream->job ||
+                !completions_is_step_after(downstream, tally->steps[from].name))
                 continue;
             struct chain_step *to = &tally->steps[found - 1];
             *APPEND(to->edges, to->edge_count, to->edge_capacity) =
@@ -200,53 +209,72 @@ static void find_name(const struct ingest *ingest, const struct history *history
     out[0] = '\0';
 }
 
-// Adds the steps that the first run's claim lists. One that has left the chain without an outcome is
-// cancelled.
-static void add_listed(struct chain_tally *tally, const struct ingest *ingest, const struct history *history,
-                       size_t first)
+// Adds the steps that today's dependencies do not lead to: those that a first run's claim lists, and deleted
+// jobs whose outcome is an input.
+static void add_former(struct chain_tally *tally, const struct ingest *ingest, const struct history *history)
 {
-    enum { NAMED_COUNT_MAX = 32 }; // each name costs a pass over the job table
-    CLEANUP(hash_index_deinit) struct hash_index known = {0};
-    const uint32_t first_key = chain_key_step(tally->steps[first].name);
-    for (size_t i = 0; i < tally->count; i++)
-        hash_index_put(&known, chain_key_step(tally->steps[i].name), i + 1);
-    for (size_t i = 0; i < history->step_count; i++) {
+    enum { NAMED_COUNT_MAX = 256 }; // each name costs a pass over the job table
+    for (size_t i = 0; i < history->count; i += 1 + history->items[i].task_count) {
+        const char *name = history->items[i].job;
+        if (!jobs_find_present(ingest->jobs, name) && !hash_index_get(&tally->index, chain_key_step(name)))
+            add_step(tally, ingest, name, history);
+    }
+    for (size_t i = 0, named_count = 0; i < history->step_count; i++) {
         const uint32_t key = (uint32_t)history->steps[i];
-        if (history->steps[i] >> 32 != first_key)
+        char name[NAME_JOB_SIZE] = "";
+        if (!hash_index_get(&tally->index, history->steps[i] >> 32) || hash_index_get(&tally->index, key))
             continue;
-        size_t found = hash_index_get(&known, key);
-        if (!found) {
-            char name[NAME_JOB_SIZE] = "";
-            if (tally->count - known.count < NAMED_COUNT_MAX)
-                find_name(ingest, history, key, name);
-            chain_step_decide(ingest, tally, add_step(tally, ingest, name, history));
-            found = tally->count;
-            tally->order[tally->order_count++] = found - 1;
-        }
-        struct chain_step *step = &tally->steps[found - 1];
-        if (step->state == STEP_OUTSIDE && (!step->is_member || step->is_rewired)) {
-            step->state = STEP_ENDED;
-            step->status = LEDGER_CANCELLED;
-            step->reason = reason_make(REASON_STEP_REMOVED);
-        }
-        step->is_member = true;
+        if (named_count++ < NAMED_COUNT_MAX)
+            find_name(ingest, history, key, name);
+        add_step(tally, ingest, name, history);
+        hash_index_put(&tally->index, key, tally->count);
+    }
+}
+
+// Returns the step of entry `index` in the history's lists, or NULL if that is of another first job.
+static struct chain_step *find_listed(const struct chain_tally *tally, const struct history *history,
+                                      size_t index)
+{
+    const size_t found = hash_index_get(&tally->index, (uint32_t)history->steps[index]);
+    return found && history->steps[index] >> 32 == chain_key_step(tally->first->name)
+               ? &tally->steps[found - 1]
+               : NULL;
+}
+
+// Ends the listed steps that have left the chain without an outcome. One that still depends on the chain was
+// meant to run.
+static void mark_cut_off(struct chain_tally *tally, const struct history *history)
+{
+    for (size_t i = 0; i < history->step_count; i++) {
+        struct chain_step *step = find_listed(tally, history, i);
+        if (!step || step->state != STEP_OUTSIDE || (step->is_member && !step->is_rewired))
+            continue;
+        step->is_member = step->is_cut_off = true;
+        step->state = STEP_ENDED;
+        step->status = step->edge_count ? LEDGER_MISSED : LEDGER_CANCELLED;
+        step->reason = reason_make(step->edge_count ? REASON_STEP_CUT_OFF : REASON_STEP_REMOVED);
     }
 }
 
 // A join that waits for a job outside the chain is a member, to say so, and so is each step behind it.
-static void mark_members(struct chain_tally *tally, size_t first)
+static void mark_members(struct chain_tally *tally, const struct history *history, size_t first)
 {
     const struct history_item *start = tally->steps[first].runs[0].row;
     const int64_t began_ms =
         MAX_OF(start->run_count ? start->runs[0].first_claimed_ms : 0, history_time_ms(start));
     tally->steps[first].is_member = true;
+    for (size_t i = 0; i < history->step_count; i++) {
+        struct chain_step *listed = find_listed(tally, history, i);
+        if (listed)
+            listed->is_member |= listed->state != STEP_OUTSIDE;
+    }
     for (size_t i = 0; i < tally->order_count; i++) {
         struct chain_step *step = &tally->steps[tally->order[i]];
         for (const struct chain_edge *edge = step->edges; edge < step->edges + step->edge_count; edge++) {
             const struct chain_step *from = &tally->steps[edge->from];
             step->is_rewired |=
                 step->state == STEP_OUTSIDE &&
-                (from->is_rewired ||
+                (from->is_rewired || (!from->job && from->state == STEP_OUTSIDE) ||
                  (from->is_member && stamp_wall_ms(jobs_since(step->job, edge->trigger)) > began_ms));
             if (from->is_member && from->state == STEP_OUTSIDE && !step->reason.packed[0])
                 step->reason = reason_make(REASON_STEP_WAITS, from->name);
@@ -291,25 +319,45 @@ static void fold(struct chain_tally *tally)
     }
 }
 
+bool chain_tally_records_cuts(const struct chain_tally *tally)
+{
+    return !tally->old_node && tally->first->runs[0].result.end < UPSTREAM_UNBEGUN;
+}
+
+// Keeps the chain run open while the record of a step that is cut off may yet come, and start a clean-up.
+static void await_cuts(struct chain_tally *tally, int64_t wall_ms)
+{
+    enum { RECORD_MS = 30 * 1000 };
+    const struct chain_step *cut = FIND_BY(tally->steps, tally->count, is_cut_off, &(bool){true});
+    for (const struct chain_step *step = tally->steps; cut && step < tally->steps + tally->count; step++)
+        if (step->is_member && step->run_count && step->runs[0].result.ended_ms > wall_ms - RECORD_MS &&
+            chain_tally_records_cuts(tally))
+            add_outcome(tally, cut, LEDGER_OPEN, true);
+}
+
 void chain_tally_init(struct chain_tally *tally, const struct ingest *ingest,
                       const struct chain_subject *subject, const struct history *history)
 {
     CLEANUP(chain_graph_deinit) struct chain_graph graph = find_jobs(ingest, subject);
     *tally = (struct chain_tally){
-        .order = base_alloc(graph.count + history->step_count + 1, sizeof *tally->order),
+
         .old_node = subject->extent == CHAIN_WHOLE ? chain_graph_find_old_node(ingest->jobs) : NULL};
-    add_step(tally, ingest, subject->job, history)->job = graph.count ? graph.jobs[0] : NULL;
+    add_step(tally, ingest, subject->job, history);
     for (size_t i = 1; i < graph.count; i++)
-        add_step(tally, ingest, graph.jobs[i]->name, history)->job = graph.jobs[i];
-    add_edges(tally, ingest->sources, &graph);
+        add_step(tally, ingest, graph.jobs[i]->name, history);
+    add_former(tally, ingest, history);
+    tally->order = base_alloc(tally->count, sizeof *tally->order);
+    completions_refresh(ingest->sources);
+    add_edges(tally, ingest->sources);
     decide_all(tally, ingest);
     const size_t first = find_first(tally);
     if (!tally->steps[first].run_count || subject->extent == CHAIN_UP_TO_JOB)
         return;
-    mark_members(tally, first);
-    add_listed(tally, ingest, history, first);
     tally->first = &tally->steps[first];
+    mark_members(tally, history, first);
+    mark_cut_off(tally, history);
     fold(tally);
+    await_cuts(tally, ingest->self->wall_ms);
     if ((graph.is_truncated || !tally->first->has_beginning) && tally->status == LEDGER_OK) {
         tally->status = LEDGER_LOST;
         tally->reason = graph.is_truncated
@@ -326,4 +374,5 @@ void chain_tally_deinit(struct chain_tally *tally)
     }
     free(tally->steps);
     free(tally->order);
+    hash_index_deinit(&tally->index);
 }

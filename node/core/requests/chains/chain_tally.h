@@ -10,10 +10,12 @@
 #include "node/core/effect.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/history_rows.h"
+#include "proto/base/hash_index.h"
 #include "proto/reason/reason.h"
 
 struct answer;
 struct ingest;
+struct inquiry;
 
 enum chain_step_state {
     STEP_OUTSIDE,   // it has no part in this chain run
@@ -33,7 +35,7 @@ struct chain_run {
 
 struct chain_step {
     char name[NAME_JOB_SIZE];
-    const struct job *job; // or NULL if it has been removed from the chain
+    const struct job *job; // or NULL if it has been deleted
     enum chain_step_state state;
     enum ledger_status status;
     struct reason reason;
@@ -52,13 +54,15 @@ struct chain_step {
     bool has_beginning; // one of its runs has begun a chain
     bool is_member;     // of the chain run that was asked for
     bool is_rewired;    // it is outside, and its trigger or an earlier one is newer than the chain run
+    bool is_cut_off;    // it is listed, has no record, and no trigger leads to it any more
     bool is_clean_up;   // it, or every step directly before it, also runs after a failure
 };
 
 struct chain_tally {          // valid during one step of the core
     struct chain_step *steps; // owned; the job that was asked for comes first
     size_t count, capacity;
-    size_t *order; // owned; the indexes of the steps, each after its inputs
+    struct hash_index index; // from chain_key_step() to the position + 1
+    size_t *order;           // owned; the indexes of the steps, each after its inputs
     size_t order_count;
     const struct chain_step *first; // NULL if no record of such a chain run was found
     enum ledger_status status; // LEDGER_OPEN until all members have ended; then ok only if all that ran are
@@ -87,7 +91,11 @@ void chain_tally_init(struct chain_tally *tally, const struct ingest *ingest,
                       const struct chain_subject *subject, const struct history *history);
 void chain_tally_deinit(struct chain_tally *tally);
 
-// --- between chain_tally.c and step_state.c ---
+// --- within this folder ---
+
+struct chain_subject chain_subject_of(const struct inquiry *inquiry); // borrows its job
+// Returns true if cut_off_steps.c records the steps of this chain run that are cut off. `first` must be set.
+bool chain_tally_records_cuts(const struct chain_tally *tally);
 
 // Decides the state of a step whose inputs have theirs.
 void chain_step_decide(const struct ingest *ingest, const struct chain_tally *tally, struct chain_step *step);

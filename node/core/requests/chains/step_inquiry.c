@@ -15,7 +15,9 @@
 #include "node/ledger/row_accessors.h"
 #include "proto/base/time_units.h"
 
-static struct chain_subject subject_of(const struct inquiry *inquiry)
+#include <string.h>
+
+struct chain_subject chain_subject_of(const struct inquiry *inquiry)
 {
     return (struct chain_subject){inquiry->subject.job,
                                   {.time_ms = inquiry->subject.due_ms, .cause = inquiry->subject.cause},
@@ -35,7 +37,7 @@ static struct job *find_job(const struct ingest *ingest, const struct inquiry *i
 static void read_tally(struct chain_tally *tally, const struct ingest *ingest, const struct inquiry *inquiry,
                        struct answer *answer)
 {
-    const struct chain_subject subject = subject_of(inquiry);
+    const struct chain_subject subject = chain_subject_of(inquiry);
     chain_tally_select(ingest, &subject, &answer->history);
     tally_group(ingest, answer, &answer->history, NULL);
     chain_tally_init(tally, ingest, &subject, &answer->history);
@@ -47,7 +49,7 @@ static enum inquiry_next_step ask_step(struct ingest *ingest, struct inquiry *in
                                        struct inquiry_query *query)
 {
     const struct dead_path_question *question = inquiry->detail;
-    const struct chain_subject subject = subject_of(inquiry);
+    const struct chain_subject subject = chain_subject_of(inquiry);
     const struct job *job = find_job(ingest, inquiry);
     // Each further input opens the inquiry again.
     if (!job || question->trigger >= job->trigger_count ||
@@ -119,11 +121,14 @@ static enum inquiry_next_step release(struct ingest *ingest, struct inquiry *inq
 static enum inquiry_next_step ask_chain(struct ingest *ingest, struct inquiry *inquiry,
                                         struct inquiry_query *query)
 {
-    const struct chain_subject subject = subject_of(inquiry);
+    const struct chain_subject subject = chain_subject_of(inquiry);
     const struct job *job = find_job(ingest, inquiry);
     if (!job || !job->spec.is_serial_chain)
         return release(ingest, inquiry);
     query->filter = chain_tally_query(ingest, &subject, NULL);
+    query->wants_steps = true;
+    if (ingest->sources->completions.rewired_ms > subject.root.time_ms) // the graph may lack listed steps
+        memset(&query->filter.chain.steps, 0xff, sizeof query->filter.chain.steps);
     return INQUIRY_ASK;
 }
 
@@ -138,7 +143,9 @@ static enum inquiry_next_step judge_chain(struct ingest *ingest, struct inquiry 
         if (step->is_member && step->state != STEP_OUTSIDE && step->state != STEP_ENDED &&
             (!is_reopened || step->run_count))
             return INQUIRY_WAIT;
-    return inquiry->state == INQUIRY_OUTDATED ? INQUIRY_WAIT : release(ingest, inquiry);
+    return inquiry->state == INQUIRY_OUTDATED || (!is_reopened && tally.first && tally.status == LEDGER_OPEN)
+               ? INQUIRY_WAIT
+               : release(ingest, inquiry);
 }
 
 const struct inquiry_rule CHAIN_RULE = {ask_chain,           judge_chain,        .patience_count = 3,

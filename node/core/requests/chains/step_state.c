@@ -147,9 +147,13 @@ static void decide_reached(const struct ingest *ingest, struct chain_step *step,
     const struct ledger_pass pass = inputs->fired.root.pass;
     const bool is_join = job->triggers[step->trigger].join != NULL,
                runs_once = is_join && !completions_joins_again(job);
+    const bool takes_any = trigger_by_number(jobs_definition(ingest->jobs, job), step->trigger)->outcome ==
+                           DEFINITION_OUTCOME_ANY;
     if (step->run_count >= inputs->run_count &&
-        (step->runs[0].result.root.pass.at_ms >= pass.at_ms || (runs_once && !pass.is_repeat)))
+        (step->runs[0].result.root.pass.at_ms >= pass.at_ms || (runs_once && !pass.is_repeat && !takes_any)))
         adopt_runs(step, inputs->run_count);
+    else if (takes_any && job->spec.is_per_node && inputs->ended_ms > ingest->self->wall_ms - MINUTE_MS)
+        set_state(step, STEP_DUE, LEDGER_OPEN, reason_make(REASON_STEP_DUE, job->name));
     else if (runs_once && step->run_count)
         set_state(step, STEP_ENDED, LEDGER_MISSED, reason_make(REASON_STEP_RUNS_ONCE, job->name));
     else if (is_beyond_history(ingest, job, inputs->ended_ms))
@@ -169,7 +173,8 @@ static void decide_unreached(const struct ingest *ingest, struct chain_step *ste
                              completions_records_unreached(ingest->sources, job) &&
                              !(job->spec.is_per_node &&
                                completions_trigger(ingest->sources, job, step->trigger).has_alternatives) &&
-                             inputs->ended_ms > ingest->self->wall_ms - UPSTREAM_UNREACHED_MS &&
+                             inputs->ended_ms > MAX_OF(ingest->self->wall_ms - UPSTREAM_UNREACHED_MS,
+                                                       ingest->sources->completions.unchained_ms) &&
                              !is_beyond_history(ingest, job, inputs->ended_ms);
     // Each node goes by its own inputs, so a step on every node follows the pass of the obstacle alone.
     const int64_t pass_ms = job->spec.is_per_node ? inputs->obstacle.root.pass.at_ms : inputs->pass.at_ms;

@@ -475,14 +475,18 @@ static enum signer_verdict judge_signer(const struct ingest *ingest, const struc
 static void note_unstarted(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_skip *skip = &row->is.skip;
-    if (row->kind != EVENT_ROW_SKIP || skip->occurrence.due_ms)
+    if (row->kind != EVENT_ROW_SKIP)
         return;
-    // A later step whose nodes are all offline has no other outcome, and the chain's clean-up waits for one.
-    if ((skip->status == LEDGER_CANCELLED || skip->status == LEDGER_MISSED) &&
-        run_target_of(&skip->occurrence.target) == RUN_ANY_NODE &&
-        !ledger_root_begins_with(&skip->root, 0, &skip->occurrence.cause) &&
+    // A step whose nodes are all offline has no other outcome, and the chain's clean-up waits for one.
+    const bool is_later_step =
+        !ledger_root_begins_with(&skip->root, skip->occurrence.due_ms, &skip->occurrence.cause);
+    const bool ends_step =
+        reason_find(skip->reason, REASON_STEP_GIVEN_UP) || (is_later_step && skip->status != LEDGER_SKIPPED);
+    if (ends_step && run_target_of(&skip->occurrence.target) == RUN_ANY_NODE &&
         !signer_is_limited(ingest->jobs, row))
         completions_add(ingest->sources, row);
+    if (skip->occurrence.due_ms)
+        return;
     const bool has_expired =
         reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->status == LEDGER_MISSED;
     struct job *job =

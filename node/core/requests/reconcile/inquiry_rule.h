@@ -17,6 +17,7 @@ enum inquiry_next_step {
 struct inquiry_query {
     struct effect_query filter; // preset to the records of the subject's run
     enum query_reach reach;     // preset to QUERY_FLEET
+    bool wants_steps;           // see struct history
     bool is_paged;              // the rows go to answer->page, unsorted (ledger/history_page.h)
 };
 
@@ -53,7 +54,7 @@ bool inquiry_may_be_undelivered(const struct ingest *ingest, uint64_t stamp);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, REMOVED_RULE,
     SUMMARY_RULE, SUMMARY_SEARCH_RULE, RUN_RECORD_RULE, EXPIRED_RUN_RULE, OWN_TASKS_RULE, UPSTREAM_RULE,
-    LATE_TASKS_RULE, STEP_RULE, CHAIN_RULE;
+    LATE_TASKS_RULE, STEP_RULE, CHAIN_RULE, CUT_OFF_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
 void departed_claims_survey(struct ingest *ingest);

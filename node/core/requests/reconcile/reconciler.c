@@ -34,6 +34,7 @@ static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
     [INQUIRY_LATE_TASKS] = &LATE_TASKS_RULE,
     [INQUIRY_STEP] = &STEP_RULE,
     [INQUIRY_CHAIN] = &CHAIN_RULE,
+    [INQUIRY_CUT_OFF] = &CUT_OFF_RULE,
     [INQUIRY_UPSTREAM] = &UPSTREAM_RULE,
 };
 
@@ -113,6 +114,7 @@ static void ask(struct ingest *ingest, struct inquiry *inquiry)
     inquiry->return_count = ingest->fleet->contacts.return_count;
     struct answer *answer = query_start(ingest, query.filter, query.reach, on_answer, inquiry);
     answer->on_row = on_row;
+    answer->history.wants_steps = query.wants_steps;
     if (query.is_paged)
         answer->page = history_page_new(query.filter.since_ms, query.filter.until_ms, query.filter.limit);
 }

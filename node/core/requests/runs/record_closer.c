@@ -70,7 +70,8 @@ static const char *find_shared_reason(const struct history_item *run)
         if (!task->is_derived && reason_code(task->reason) != REASON_UPSTREAM_TASK_NOT_OK &&
             reason_class(task->reason) != REASON_CLASS_BUSY)
             return NULL;
-        reason = task->is_derived ? reason : task->reason;
+        if (!task->is_derived && !reason_find(reason, REASON_STEP_BLOCKED))
+            reason = task->reason;
     }
     return reason;
 }
@@ -110,12 +111,14 @@ static void write_tally(struct ingest *ingest, const struct inquiry *inquiry, co
     const struct occurrence_id id = occurrence_id_of(&inquiry->subject);
     const struct run_outcome outcome = tally_outcome(ingest, run);
     struct reason reason = run_outcome_explain(&outcome, unit);
-    bool has_files = false;
+    bool has_files = false, has_started = false, is_beside = false;
     // The run ends with its last task, or else when the wait for the missing ones is over.
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         const struct history_run *attempt = history_deciding_run(task);
         const int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
         result.ended_ms = MAX_OF(result.ended_ms, task->is_derived || !ended_ms ? self->wall_ms : ended_ms);
+        is_beside |= reason_find(task->reason, REASON_BESIDE_RUN) != NULL;
+        has_started |= FIND_BY(task->runs, task->run_count, has_started, &(bool){true}) != NULL;
         has_files |= attempt && attempt->files.size_bytes;
         if (attempt && collection_failure_find(attempt->reason) && !collection_failure_find(reason.packed))
             reason_append(&reason, REASON_CONST(COLLECT_IN_TASK));
@@ -125,10 +128,13 @@ static void write_tally(struct ingest *ingest, const struct inquiry *inquiry, co
     else if (has_files)
         reason_append(&reason,
                       reason_make(REASON_COLLECT_FAILED, "no node of the job is online to list them").packed);
+    const char *shared = find_shared_reason(run);
+    if (result.is_summary && (has_started || is_beside) && outcome.status <= LEDGER_CANCELLED)
+        reason_append(&reason, reason_make(has_started ? REASON_AFTER_START : REASON_BESIDE_RUN).packed);
     result.occurrence = inquiry->subject;
     result.run = run_id_of(&id, &self->id, self->generation, result.attempt);
     result.status = outcome.status;
-    result.reason = find_shared_reason(run) ? find_shared_reason(run) : reason.packed;
+    result.reason = shared ? shared : reason.packed;
     result.exit_code = -1;
     result.count = 1;
     result.generation = self->generation;
@@ -210,8 +216,7 @@ static const struct history_item *find_run(const struct ingest *ingest, struct a
     if (((const struct summaries_item *)inquiry->detail)->round.number) {
         const struct history_item *round = group(ingest, answer, inquiry->subject);
         if (!round || tally_outcome(ingest, round).open_count ||
-            (tally_outcome(ingest, round).offline_count &&
-             tally_deadline_ms(ingest, round) >= ingest->self->wall_ms))
+            (tally_outcome(ingest, round).offline_count && tally_awaits_offline(ingest, round)))
             return round;
         history_drop_derived(&answer->history);
     }
@@ -323,42 +328,15 @@ static bool may_write(struct ingest *ingest, const struct answer *answer, const 
     return false;
 }
 
-// Returns true if a valid retry of `earlier`, a job on every node, will replace the record of a task that was
-// not reached. A node that does not run that job follows its summary.
-static bool is_reopened_by(const struct ingest *ingest, const struct history_item *task,
-                           const struct job *earlier)
-{
-    const struct node_id *node = &task->key.target;
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&ingest->self->table, earlier->name, RUN_REQUEST_RUN, row));) {
-        const struct run_request *retry = &row->body;
-        if (table_run_request_is_denied(row) || retry->not_after_ms < ingest->self->wall_ms ||
-            stamp_wall_ms(retry->stamp) <= task->root.pass.at_ms ||
-            chain_key_tag(&retry->root) != chain_key_tag(&task->root))
-            continue;
-        if (!retry->target_count || node_id_is_among(node, retry->targets, retry->target_count) ||
-            !jobs_runs_on(ingest->jobs, earlier, node))
-            return true;
-    }
-    return false;
-}
-
 // Returns true if a later pass has reached some tasks of the run, and is on its way to others.
 static bool awaits_pass(const struct ingest *ingest, const struct job *job, const struct history_item *run)
 {
-    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
-    if (!pass_of(run).at_ms)
-        return false;
-    chain_graph_add(&graph, job);
-    chain_graph_add_earlier(&graph, ingest->jobs);
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
-        if (task->run_count || reason_code(task->reason) != REASON_UPSTREAM_TASK_NOT_OK ||
-            fleet_is_offline(ingest->fleet, &task->key.target))
-            continue;
-        for (size_t i = 1; i < graph.count; i++)
-            if (graph.jobs[i]->spec.is_per_node && is_reopened_by(ingest, task, graph.jobs[i]))
-                return true;
-    }
+    const int64_t pass_ms = pass_of(run).at_ms;
+    for (const struct history_item *task = run + 1; pass_ms && task <= run + run->task_count; task++)
+        if (!task->run_count && reason_code(task->reason) == REASON_UPSTREAM_TASK_NOT_OK &&
+            !fleet_is_offline(ingest->fleet, &task->key.target) &&
+            chain_graph_is_reopened(ingest->jobs, job, &task->root, &task->key.target, true))
+            return true;
     return false;
 }
 
@@ -390,7 +368,8 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
         return true;
     if (left_ms >= 0)
         inquiry_wake(ingest->self, inquiry, (uint64_t)left_ms + 1);
-    if (left_ms >= 0 && (outcome.open_count || outcome.offline_count)) {
+    if (left_ms >= 0 &&
+        (outcome.open_count || (outcome.offline_count && tally_awaits_offline(ingest, run)))) {
         item->ended_ms = 0;
         // A replica that was offline gets no copy of tasks that are older than the job's history.
         item->asks_fleet = item->absent_ms && wall_ms - item->absent_ms >= RECHECK_MS_MIN &&

@@ -160,6 +160,17 @@ int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item
                                                       : MIN_OF(run->deadline_ms, deadline_ms);
 }
 
+bool tally_awaits_offline(const struct ingest *ingest, const struct history_item *run)
+{
+    const struct job *job = find_job(ingest, run);
+    struct attempts_row row = {.key = run->key, .root = run->root};
+    for (size_t i = 1; i <= run->task_count; i++)
+        ledger_pass_merge(&row.root.pass, run[i].root.pass);
+    return ingest->self->wall_ms <= tally_deadline_ms(ingest, run) &&
+           !(job && recovery_is_cancelled(ingest->schedule, job, &row,
+                                          MAX_OF(history_time_ms(run), row.root.pass.at_ms)));
+}
+
 enum ledger_status tally_absent_status(const struct ingest *ingest, const struct history_item *task)
 {
     const struct table_job *row = jobs_row(ingest->jobs, task->job);

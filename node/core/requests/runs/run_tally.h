@@ -27,6 +27,8 @@ struct run_task tally_task(const struct ingest *ingest, const struct history_ite
 struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run);
+// Returns true while the jobs after the run wait for its offline nodes: until that time, or a cancellation.
+bool tally_awaits_offline(const struct ingest *ingest, const struct history_item *run);
 // Returns true if each node throttles or debounces the event of the run by itself.
 bool tally_is_paced(const struct ingest *ingest, const struct history_item *run);
 // Returns the outcome that a task without any row has after its deadline.

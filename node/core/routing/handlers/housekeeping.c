@@ -24,6 +24,7 @@
 #include "node/core/scheduling/scheduler/path_warning.h"
 #include "node/core/scheduling/scheduler/suspension_skips.h"
 #include "node/core/scheduling/scheduler/task_changes.h"
+#include "node/core/scheduling/triggers/dead_path.h"
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/core/scheduling/triggers/interval_fill_in.h"
 #include "node/core/scheduling/triggers/triggers.h"
@@ -144,6 +145,7 @@ static void maintain_job(struct core *core, struct job *job)
     health_report_tick_job(&core->schedule, job);
     lower(&next_ms, path_warning_maintain(&core->schedule, job));
     reconciler_review(&core->ingest, job);
+    lower(&next_ms, dead_path_maintain(&core->schedule, job));
     keeper_review(&core->ledger.contents, job->name);
     triggers_scan(&core->schedule, job);
     lower(&next_ms, dropped_maintain(&core->schedule, job));

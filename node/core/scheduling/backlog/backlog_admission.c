@@ -1,10 +1,12 @@
 #include "node/core/scheduling/backlog/backlog_admission.h"
 
+#include "node/core/event.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/table_sync.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
@@ -20,6 +22,7 @@
 #include "node/core/scheduling/scheduler/suspension_skips.h"
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
 
 #include <assert.h>
 
@@ -552,6 +555,19 @@ static bool is_in_line(const struct backlog_lane *lane)
     return lane->wait == REASON_WAITS_FOR_TURN;
 }
 
+// The chain runs of dropped rows may get no further outcome, which would have them checked.
+static void check_chains(struct schedule *schedule, const struct backlog_lane *lane)
+{
+    for (size_t i = 0; lane->edge.kind == BACKLOG_UPSTREAM && i < lane->count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct event_row row = {0}, single;
+        const uint32_t position =
+            completions_read_proof(&(struct reader){.rest = lane->head[i].row.proof}, &row);
+        if (row_decode(&arena, &row) && row_single(&row, position, &single))
+            completions_check_rewired(schedule->sources, &single);
+    }
+}
+
 void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t removed, bool is_deleted,
                           bool may_continue)
 {
@@ -562,6 +578,8 @@ void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t r
                                                           : REASON_CONST(TRIGGERS_EDITED)};
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
     dropped_end_schedule(schedule, job);
+    if (job->spec.has_dependencies && schedule->self->is_ready)
+        schedule->sources->completions.rewired_ms = schedule->self->wall_ms;
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (removed >> i & 1)
             joins_end(schedule->sources, job, i, &skip);
@@ -585,6 +603,7 @@ void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t r
                                                      : stamp_wall_ms(lane->head[lane->count - 1].row.stamp));
             range->count += lane->count + lane->tail_count;
         }
+        check_chains(schedule, lane);
         backlog_drop_lane(&schedule->backlogs, job, lane);
     }
     for (size_t i = 0; backlog_is_responsible(job) && i < job->trigger_count; i++)

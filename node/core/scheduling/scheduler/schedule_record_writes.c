@@ -5,6 +5,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/causes/chain_graph.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/jobs.h"
@@ -132,10 +133,36 @@ static struct ledger_skip skip_of(const struct schedule *schedule, const struct 
     return record;
 }
 
+static bool has_started(const struct attempts_row *run)
+{
+    return run && FIND_BY(run->attempts, run->attempt_count, has_started, &(bool){true});
+}
+
+// For the first step of a chain, adds what the next steps need to know (causes/upstream_fan_in.h).
+static void write_skip(struct schedule *schedule, struct job *job, struct ledger_skip skip,
+                       struct skip_options options)
+{
+    const struct attempts_key key = attempts_key_of(&skip.occurrence, skip.occurrence.due_ms);
+    struct reason reason = {0};
+    const bool is_first = job->row && job->row->active && !jobs_is_task(job, &key.target) &&
+                          ledger_root_begins_with(&skip.root, key.due_ms, &key.cause);
+    if (is_first)
+        completions_refresh(schedule->sources);
+    if (is_first && completions_has_next_step(schedule->sources, job->name)) {
+        reason_append(&reason, skip.reason);
+        if (has_started(attempts_find(&job->attempts, &key)))
+            reason_append(&reason, REASON_CONST(AFTER_START));
+        else if (reason_class(skip.reason) != REASON_CLASS_BUSY && schedule_is_running(schedule, job, &key))
+            reason_append(&reason, REASON_CONST(BESIDE_RUN));
+        skip.reason = reason.packed;
+    }
+    skip_write(schedule->runs, job, skip, options);
+}
+
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
                          int64_t last_ms, const struct ledger_skip *fields)
 {
-    skip_write(schedule->runs, job, skip_of(schedule, job, first, last_ms, fields), (struct skip_options){0});
+    write_skip(schedule, job, skip_of(schedule, job, first, last_ms, fields), (struct skip_options){0});
 }
 
 // Returns the end of the range for its skip record. The signed format was made for due times, and is valid
@@ -151,7 +178,7 @@ void schedule_write_range(struct schedule *schedule, struct job *job, struct tri
     const struct attempts_key first = schedule_key(schedule, job, state, range->first_ms);
     struct ledger_skip record = skip_of(schedule, job, &first, padded_last_ms(range), fields);
     record.count = range->count;
-    skip_write(schedule->runs, job, record, (struct skip_options){.replaced_count = range->written_count});
+    write_skip(schedule, job, record, (struct skip_options){.replaced_count = range->written_count});
     range->written_count = range->count;
     cursor_merge(state, range->last_ms);
 }
@@ -225,7 +252,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
     // place.
     if (!step_ms && reason_code(record.reason) != REASON_EVENT_THROTTLED)
         record.cause_record = cause_find_record(schedule->sources, key);
-    skip_write(schedule->runs, job, record, (struct skip_options){.step_ms = step_ms});
+    write_skip(schedule, job, record, (struct skip_options){.step_ms = step_ms});
 }
 
 void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,

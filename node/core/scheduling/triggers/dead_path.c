@@ -2,15 +2,21 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
+#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/backlog.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
+#include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
+#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/scheduler/suspension_skips.h"
 #include "node/ledger/chain_key.h"
+#include "node/ledger/run_kind.h"
 
 #include <string.h>
 
@@ -109,21 +115,13 @@ static size_t find_obstacle(const struct schedule *schedule, const struct upstre
     return must_wait && ended_count < of->trigger->job_count ? view->count : obstacle;
 }
 
-// A first run that is cancelled between two attempts reads like one that never started. Only the history
-// tells them apart, which a task does not ask for, so the chain run counts as begun.
-static struct upstream_result task_input(struct upstream_result result)
-{
-    result.end = result.status == LEDGER_CANCELLED ? UPSTREAM_RAN : result.end;
-    return result;
-}
-
 // Closes this node's task in a run that other nodes may start, and that would otherwise wait for it. The
 // record is provisional (attempts_is_provisional), so the task still starts after a retry, or a backfill that
 // completes its join.
 static void close_task(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
                        const struct completions_view *view, size_t index)
 {
-    struct upstream_result input = task_input(view->results[index]);
+    struct upstream_result input = view->results[index];
     const struct upstream_key shared = upstream_key_of(of, &input);
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
                                                : upstream_single_cause(of->trigger->outcome, &input);
@@ -155,7 +153,7 @@ static void decide_task(struct schedule *schedule, struct job *job, const struct
         (of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK &&
          !completions_has_next_step(schedule->sources, job->name)))
         return;
-    const struct upstream_result input = task_input(view->results[index]), *result = &input;
+    const struct upstream_result *result = &view->results[index];
     if (completions_is_per_node(view->items[index]))
         close_task(schedule, job, of, view, index);
     else if (upstream_has_begun(result) && !of->window && !of->has_alternatives &&
@@ -189,7 +187,7 @@ static void decide_step(struct schedule *schedule, struct job *job, const struct
     const struct upstream_result *result = &view->results[index];
     const bool fires = upstream_fires(of, result), is_join = of->trigger->all,
                has_pass = result->root.pass.at_ms != 0;
-    // Only the history shows whether an attempt, or the task of some node, has come before such a record.
+    // The record's writer may not have known of an earlier attempt or task.
     const bool may_have_begun =
         upstream_has_begun(result) || (result->end == UPSTREAM_UNBEGUN &&
                                        (result->status != LEDGER_SKIPPED || view->items[index]->is_summary));
@@ -197,8 +195,9 @@ static void decide_step(struct schedule *schedule, struct job *job, const struct
         return;
     const struct hash cause = upstream_single_cause(of->trigger->outcome, result);
     // A retry on several nodes may outlast its request, for which alone the summary waits.
-    if (is_join || of->has_alternatives || !upstream_has_begun(result) || result->root.pass.is_partial ||
-        !backlog_is_responsible(job))
+    const bool needs_history =
+        is_join || of->has_alternatives || !upstream_has_begun(result) || result->root.pass.is_partial;
+    if (needs_history || !backlog_is_responsible(job))
         ask_fleet(schedule, job, &result->root,
                   (struct dead_path_question){!fires || has_pass, has_pass, of->index});
     else if (!has_other_run(schedule, of, view, result) &&
@@ -211,7 +210,8 @@ void dead_path_on_result(struct schedule *schedule, struct job *job, const struc
 {
     const struct upstream_result *result = &view->results[index];
     const int64_t wall_ms = schedule->self->wall_ms;
-    if (result->ended_ms <= of->since_ms || low_water_covers(schedule->jobs, job, result->ended_ms) ||
+    if (result->ended_ms <= MAX_OF(of->since_ms, schedule->sources->completions.unchained_ms) ||
+        low_water_covers(schedule->jobs, job, result->ended_ms) ||
         !upstream_is_named(of->trigger, job->name, result->job, result->is_hook || !view->is_per_node))
         return;
     if (view->is_per_node && result->ended_ms > wall_ms - completions_window_ms(schedule->jobs, job))
@@ -219,4 +219,53 @@ void dead_path_on_result(struct schedule *schedule, struct job *job, const struc
     else if (!view->is_per_node && !of->window &&
              MAX_OF(result->ended_ms, view->items[index]->arrived_ms) > wall_ms - UPSTREAM_UNREACHED_MS)
         decide_step(schedule, job, of, view, index);
+}
+
+// --- a step whose nodes are all offline ---
+
+static bool may_give_up(struct schedule *schedule, const struct job *job)
+{
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
+    if (!job->row || !job->ranking.records_skips || job->spec.is_per_node || job->spec.is_service ||
+        !suspension_may_settle(schedule, job) || outcomes_all_may_sleep(schedule->jobs, job))
+        return false;
+    chain_graph_add(&graph, job);
+    chain_graph_add_later(&graph, schedule->sources);
+    for (size_t i = 1; i < graph.count; i++) {
+        const struct definition *step = jobs_definition(schedule->jobs, graph.jobs[i]);
+        // One that is offline too follows the real outcome there.
+        for (size_t k = 0; !graph.jobs[i]->problem && k < step->trigger_count; k++)
+            if (upstream_is_step(&step->triggers[k]) && step->triggers[k].outcome != DEFINITION_OUTCOME_OK)
+                return true;
+    }
+    return false;
+}
+
+uint64_t dead_path_maintain(struct schedule *schedule, struct job *job)
+{
+    enum { RECHECK_MS = 5000, STOP_MS = 60 * 1000 };
+    uint64_t next_ms = UINT64_MAX;
+    for (size_t i = 0; job->ranking.records_skips && i < job->attempts.count; i++) {
+        const struct attempts_row *run = &job->attempts.items[i];
+        const struct attempts_key key = run->key;
+        const struct attempt *open = run->skip ? NULL : attempts_open_attempt(run);
+        if (!open || run_target_of(&key.target) != RUN_ANY_NODE ||
+            !fleet_is_offline(schedule->fleet, &open->executor))
+            continue;
+        if (!may_give_up(schedule, job))
+            break;
+        next_ms = schedule->self->now_ms + RECHECK_MS;
+        const bool is_cancelled = recovery_is_cancelled(schedule, job, run, attempts_first_claimed_ms(run));
+        const int64_t silent_ms =
+            (int64_t)MIN_OF(fleet_silent_ms(schedule->fleet, &open->executor), (uint64_t)INT32_MAX);
+        if (!is_cancelled &&
+            silent_ms - STOP_MS < definition_time_limit_ms(jobs_definition(schedule->jobs, job)))
+            continue;
+        const char *node = fleet_node_name(schedule->fleet, &open->executor);
+        struct reason reason = is_cancelled ? reason_make(REASON_CANCELLED_BUT_CUT_OFF, open->number, node)
+                                            : reason_make(REASON_OUTCOME_UNKNOWN, node);
+        reason_append(&reason, REASON_CONST(STEP_GIVEN_UP));
+        schedule_close(schedule, job, &key, is_cancelled ? LEDGER_CANCELLED : LEDGER_LOST, reason.packed);
+    }
+    return next_ms;
 }

@@ -29,4 +29,9 @@ void dead_path_write(struct schedule *schedule, struct job *job, uint16_t trigge
 bool dead_path_is_decided(const struct schedule *schedule, const struct job *job, uint16_t trigger,
                           const struct ledger_root *root);
 
+// For a step whose nodes are all offline and for which a clean-up waits, ends the runs once they are
+// cancelled, or past the time limit at which their node stops them. A result that arrives later outranks the
+// record. Returns the monotonic time for the next call, or UINT64_MAX.
+uint64_t dead_path_maintain(struct schedule *schedule, struct job *job);
+
 #endif

@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -126,8 +127,12 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
                : REASON_NONE;
 }
 
-const struct backlog_source DEPENDENCY_TRIGGER_SOURCE = {
-    .is_paced = true, .may_cross_edit = true, .why_held = why_held, .budget = budget, .restore = restore};
+const struct backlog_source DEPENDENCY_TRIGGER_SOURCE = {.is_paced = true,
+                                                         .may_cross_edit = true,
+                                                         .why_held = why_held,
+
+                                                         .budget = budget,
+                                                         .restore = restore};
 
 // --- listing results ---
 
@@ -242,6 +247,36 @@ static bool has_followed_old_retry(const struct job *job, uint16_t trigger,
     return false;
 }
 
+// Runs this node's task of a clean-up that is a join again, once a later pass has come through all the inputs
+// that it will reach. If this node does not know the retry, only all of them will do.
+static void rejoin_task(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
+                        const struct completions_view *view, struct ledger_root root)
+{
+    const struct upstream_key key = {.root = root};
+    const struct hash cause = upstream_join_cause(of, &key);
+    const struct attempts_key first = cause_key(schedule->sources, job, of->index, &cause);
+    const struct node_id *self = &schedule->self->id;
+    const int64_t first_ms = attempts_claimed_ms(&job->attempts, &first);
+    struct ledger_root before = root;
+    before.pass.at_ms--;
+    if (!first_ms || first_ms > root.pass.at_ms)
+        return;
+    const bool is_known = chain_graph_is_reopened(schedule->jobs, job, &before, self, false);
+    for (size_t i = 0; i < of->trigger->job_count; i++) {
+        const struct job *input = jobs_find_present(schedule->jobs, of->trigger->jobs[i]);
+        before.pass = (struct ledger_pass){0};
+        for (const struct upstream_result *result = view->results; result < view->results + view->count;
+             result++)
+            if (upstream_has_key(result, &key) && strcmp(result->job, of->trigger->jobs[i]) == 0)
+                ledger_pass_merge(&before.pass, result->root.pass);
+        if (input && is_known ? chain_graph_is_reopened(schedule->jobs, input, &before, self, false)
+                              : before.pass.at_ms != key.root.pass.at_ms)
+            return;
+        ledger_pass_merge(&root.pass, before.pass);
+    }
+    dependency_trigger_join_again(schedule, job, of->index, &root);
+}
+
 // Checks one result of an upstream job against each of `job`'s triggers. Joins are listed by key instead.
 static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
                          size_t newest)
@@ -256,6 +291,9 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
         dead_path_on_result(schedule, job, &candidate, view, newest);
+        if (view->is_per_node && candidate.trigger->all && !candidate.window &&
+            candidate.trigger->outcome == DEFINITION_OUTCOME_ANY && item->result.root.pass.at_ms)
+            rejoin_task(schedule, job, &candidate, view, item->result.root);
         if (candidate.trigger->all || !completions_find(&candidate, view, newest, &found))
             continue;
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);

@@ -282,6 +282,8 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
     }
     if (job)
         backlog_wake(&schedule->backlogs, job, 0);
+    for (struct inquiry *run = NULL; (run = inquiry_next(schedule->self, INQUIRY_SUMMARY, name, run));)
+        inquiry_wake(schedule->self, run, 0); // it may only be waiting for offline nodes
     if (!request->cancelled_chain && (!job || !job->row || !has_later))
         cancel_run(schedule, name, job, NULL);
     for (size_t i = 0; has_later && i < count; i++)

@@ -215,7 +215,7 @@ static void removing_a_step_turns_no_failure_into_a_success(void **state)
     scenario_delete(sim->nodes[0], "left");
     assert_int_equal(ask(sim, request, NULL).status, LEDGER_FAILED);
     scenario_delete(sim->nodes[0], "merge");
-    assert_int_equal(ask(sim, request, NULL).status, LEDGER_LOST);
+    assert_int_equal(ask(sim, request, NULL).status, LEDGER_FAILED);
     scenario_end(sim);
 }
 
@@ -260,7 +260,7 @@ static void steps_on_every_node_clean_up_too(void **state)
     static const struct {
         unsigned spread;
         const char *failed, *retried;
-    } CASES[] = {{0x3f, "444044", "484484"},
+    } CASES[] = {{0x3f, "444044", "484488"},
                  {1 << MERGE, "111011", "121422"},
                  {1 << LEFT | 1 << MERGE, "141011", "181422"},
                  {1 << LEFT | 1 << START, "141041", "181182"}};
@@ -363,9 +363,13 @@ static void step_that_an_edit_cuts_off_is_no_success(void **state)
     struct sim *sim = begin(0, 0);
     go(sim, SECONDS(5));
     define(sim, (struct sim_job){.name = "extra", .waits = &TRIGGERS[LEFT]});
+    sim_run(sim, SECONDS(5));
     define(sim, (struct sim_job){.name = "merge", .waits = &join});
+    sim_run(sim, SECONDS(10));
+    assert_starts(sim, "111000");
     sim_run(sim, MINUTES(1));
-    assert_chain(sim, LEDGER_CANCELLED, "oooccc");
+    assert_chain(sim, LEDGER_MISSED, "ooomoo");
+    assert_starts(sim, "111011");
     scenario_end(sim);
 }
 
@@ -399,6 +403,80 @@ static void cancelled_step_on_an_offline_node_is_cleaned_up(void **state)
     scenario_end(sim);
 }
 
+static void removed_step_is_cleaned_up_after_all_else(void **state)
+{
+    (void)state;
+    static const struct {
+        enum step step;
+        unsigned spread;
+        uint64_t at_ms;
+        const char *letters, *starts;
+    } CASES[] = {{LEFT, 0, 1000, "oco-oo", "101011"},    {MERGE, 0, 1000, "ooocoo", "111011"},
+                 {MERGE, 0, 12000, "ooocoo", "111011"},  {RIGHT, 0, 12000, "oooooo", "111111"},
+                 {LEFT, 0x3f, 1000, "oco-oo", "404044"}, {MERGE, 0x3f, 12000, "ooocoo", "444044"}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct sim *sim = begin(0, CASES[i].spread);
+        go(sim, CASES[i].at_ms);
+        scenario_delete(sim->nodes[0], name_short_job(NAMES[CASES[i].step]));
+        sim_run(sim, SECONDS(22) - CASES[i].at_ms);
+        assert_int_equal(scenario_starts(sim, "start"), 0);
+        sim_run(sim, SECONDS(20));
+        assert_starts(sim, CASES[i].starts);
+        assert_chain(sim, strchr(CASES[i].letters, 'c') ? LEDGER_CANCELLED : LEDGER_OK, CASES[i].letters);
+        scenario_end(sim);
+    }
+}
+
+static void cancel_ends_the_wait_for_an_offline_node(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(0, 1 << LEFT);
+    sim_node_power_cut(sim->nodes[3]);
+    sim_run(sim, MINUTES(1));
+    go(sim, MINUTES(10));
+    assert_starts(sim, "131000");
+    put(sim, sim_job_cancel_step(sim, "left", last_run(sim, STOP).root.time_ms), SECONDS(20));
+    assert_starts(sim, "131011");
+    sim_node_start(sim->nodes[3]);
+    sim_run(sim, MINUTES(2));
+    assert_starts(sim, "131011");
+    scenario_end(sim);
+}
+
+static void node_of_a_pinned_step_may_die_for_good(void **state)
+{
+    (void)state;
+    static const struct {
+        enum step step;
+        uint64_t at_ms;
+        enum ledger_status status;
+        const char *letters;
+    } CASES[] = {{RIGHT, 10000, LEDGER_LOST, "ool-oo"},     {RIGHT, 10000, LEDGER_CANCELLED, "ooc-oo"},
+                 {STOP, 2000, LEDGER_LOST, "l---oo"},       {STOP, 2000, LEDGER_CANCELLED, "c---oo"},
+                 {RIGHT, 1000, LEDGER_CANCELLED, "ooc-oo"}, {RIGHT, 1000, LEDGER_BLOCKED, "oob-oo"}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct sim *sim = begin(0, 0);
+        struct sim_job pinned = job_of(CASES[i].step, false);
+        pinned.node = "n4";
+
+        pinned.time_limit_ms = MINUTES(2);
+        pinned.catch_up_within_ms = MINUTES(3);
+        define(sim, pinned);
+        sim_run(sim, SECONDS(5));
+        go(sim, CASES[i].at_ms);
+        sim_node_kill(sim->nodes[3]);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "start"), 0);
+        if (CASES[i].status == LEDGER_CANCELLED)
+            put(sim, sim_job_cancel_step(sim, pinned.name, last_run(sim, STOP).root.time_ms), SECONDS(30));
+        else
+            sim_run(sim, MINUTES(2));
+        assert_chain(sim, CASES[i].status, CASES[i].letters);
+        assert_int_equal(scenario_starts(sim, "start"), 1);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -407,6 +485,9 @@ int main(void)
         cmocka_unit_test(repeat_waits_for_every_branch_behind_it),
         cmocka_unit_test(cancelled_chain_cleans_up_and_can_be_continued),
         cmocka_unit_test(steps_stay_what_they_were),
+        cmocka_unit_test(removed_step_is_cleaned_up_after_all_else),
+        cmocka_unit_test(cancel_ends_the_wait_for_an_offline_node),
+        cmocka_unit_test(node_of_a_pinned_step_may_die_for_good),
         cmocka_unit_test(removing_a_step_turns_no_failure_into_a_success),
         cmocka_unit_test(branch_not_taken_is_no_failure),
         cmocka_unit_test(serial_chain_queues_events_and_skips_due_times),
