@@ -57,6 +57,13 @@ bool parameters_open(struct bytes record, struct arena *arena, struct parameter_
     return true;
 }
 
+bool parameters_open_own(struct bytes record, const struct node_id *signer, bool is_event,
+                         struct arena *arena, struct parameter_set *ret_set)
+{
+    return parameters_open(record, arena, ret_set) && node_id_equal(&ret_set->envelope.signer, signer) &&
+           !(is_event && ret_set->overridden.size);
+}
+
 uint64_t parameters_tag(struct bytes record)
 {
     if (!record.size)

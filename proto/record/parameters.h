@@ -50,6 +50,10 @@ void parameters_sign(const struct parameter_set *set, const struct envelope_sign
                      struct buffer *out);
 // Decodes a signed set without verifying it. Returns false if it is malformed.
 bool parameters_open(struct bytes record, struct arena *arena, struct parameter_set *ret_set) WARN_UNUSED;
+// Like parameters_open(), for the set in a run request or event of `signer`. No key may begin a chain with a
+// set of another. That of an event may override no step, because the history of changes has no events.
+bool parameters_open_own(struct bytes record, const struct node_id *signer, bool is_event,
+                         struct arena *arena, struct parameter_set *ret_set) WARN_UNUSED;
 // Returns a hash of a signed set, which is 0 only if `record` is empty.
 uint64_t parameters_tag(struct bytes record);
 

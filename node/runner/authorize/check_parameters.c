@@ -45,8 +45,7 @@ static bool is_among(const char *entry, size_t size, const char *const *entries,
 static int open_own(struct check *check, struct bytes record, const struct node_id *signer,
                     struct parameter_set *set)
 {
-    if (record.size &&
-        !(parameters_open(record, &check->arena, set) && node_id_equal(&set->envelope.signer, signer)))
+    if (record.size && !parameters_open_own(record, signer, !check->request, &check->arena, set))
         return check_deny(check, REASON_PARAMETERS_UNVERIFIED);
     return 0;
 }

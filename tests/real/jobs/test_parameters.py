@@ -115,6 +115,22 @@ class Parameters(fleet_case.FleetCase):
         self.node.run("run", "b", "--env", "TAG=x")
         self.expect("b x")
 
+    def test_only_env_reaches_a_step_that_does_not_declare_it(self):
+        self.step("a", "--event", "go", *DECLARED)
+        self.step("b", "--after", "a")
+        for command in ("run", "a"), ("emit", "go"):
+            self.node.run(*command, "--param", "TAG=x")
+            self.expect("a prod x", "b")
+
+    def test_a_key_of_another_namespace_neither_vetoes_nor_gets_variables(self):
+        guest = ("--operator", self.node.operator("guest", "--namespace", "lab"))
+        self.step("a", *DECLARED)
+        self.step("lab/reader", *guest, "--after", "main/a")
+        self.node.run("run", "a", "--env", "TAG=x")
+        self.expect("a prod x", "lab/reader")
+        self.step("lab/veto", *guest, "--after", "*", "--param", "TAG=y", "--param-values", "TAG=y")
+        self.assertIn("lab/veto will not start", self.node.run("run", "a", "--param", "TAG=x", "--chain").stderr)
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -12,6 +12,7 @@ import needs
 import store_files
 
 DEFINITION, PAUSE, DELETE, REQUEST = 0x20, 0x21, 0x22, 0x23  # the field numbers below are those of proto/record/*.proto
+PARAMETERS, EVENT = 0x25, 0x50
 RECORDS_FIELD, WORKERS_FIELD = 4, 430
 
 
@@ -133,6 +134,15 @@ class Forgery(fleet_case.FleetCase):
             self.pause(b"job", {7: max(number - 13, 1), 899: bytes(4000)})
         self.assertIn("further pauses", self.node.run("resume", "job", status=fleet.FAILED).stderr)
         self.node.run("resume", "job")
+
+    def test_an_event_sets_no_undeclared_variable(self):
+        self.node.add("a", "--event", "go", "--", "printenv", "UNLOGGED")
+        self.node.add("b", "--after", "a", "--outcome", "any", "--", "printenv", "UNLOGGED")
+        steps = b"".join(hashlib.blake2b(b"katydid-step-1\0main/" + job, digest_size=32).digest()[:8] for job in (b"a", b"b"))
+        values, _ = self.sign(PARAMETERS, {1: b"main", 3: 1, 4: b"UNLOGGED=x", 5: steps}, 2)
+        self.put(EVENT, {1: b"main", 2: b"go", 3: os.urandom(16), 5: int(time.time() + 600) * 1000, 7: 1, 1270: values}, 4)
+        for job, outcome in ("a", "denied"), ("b", "failed"):
+            fleet.wait_until(lambda: self.node.ended(job, outcome), 30, f"{job} is {outcome}")
 
 
 if __name__ == "__main__":

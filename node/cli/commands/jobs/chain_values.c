@@ -16,11 +16,13 @@
 struct step {
     const char *name; // "namespace/name"
     const struct definition *definition;
+    bool is_foreign; // its key has no rights in the chain's namespace, so it cannot prevent the run
 };
 
 struct chain {
     struct session *session;
     struct arena *arena;
+    const char *namespace_name;
     char event[NAME_JOB_SIZE];       // that begins the chain, or "" if the session's job does
     const struct parameter_set *old; // of the run that is repeated, or NULL
     struct parameter_set set;
@@ -52,8 +54,11 @@ static void make_step(struct chain *chain, size_t index)
 
 static void add_job(struct chain *chain, const struct job_view *view, bool is_first)
 {
-    *APPEND(chain->jobs, chain->count, chain->capacity) =
-        (struct step){arena_text(chain->arena, bytes_of_text(view->job)), job_view_copy(view, chain->arena)};
+    const struct scope *scope = permission_find_scope(&chain->session->trust.log, &view->signed_.signer_id);
+    const bool is_foreign =
+        view->signed_.permission != PERMISSION_GRANTED || !scope_has_namespace(scope, chain->namespace_name);
+    *APPEND(chain->jobs, chain->count, chain->capacity) = (struct step){
+        arena_text(chain->arena, bytes_of_text(view->job)), job_view_copy(view, chain->arena), is_foreign};
     if (is_first)
         make_step(chain, chain->count - 1);
 }
@@ -135,7 +140,8 @@ static int check_versions(const struct chain *chain)
             continue;
         bool takes_part = !node->is_worker;
         for (size_t i = 0; i < chain->step_count; i++)
-            takes_part |= definition_selects(chain->jobs[i].definition, node->name, &node->labels, true);
+            takes_part |= !chain->jobs[i].is_foreign &&
+                          definition_selects(chain->jobs[i].definition, node->name, &node->labels, true);
         if (takes_part)
             buffer_add_format(&names, "%s%s", names.size ? ", " : "", node->name);
     }
@@ -174,7 +180,10 @@ static int check_step(const struct chain *chain, const struct step *step, bool i
         const char *entry = chain->set.values[i];
         struct reason reason;
         const enum parameters_use use = parameters_judge(step->definition, entry, is_overridden, &reason);
-        if (use == PARAMETERS_REFUSED)
+        if (use == PARAMETERS_REFUSED && step->is_foreign)
+            print_notice("%s will not start: %s", name_short_job(step->name),
+                         reason_text(reason.packed).text);
+        else if (use == PARAMETERS_REFUSED)
             return print_failure("%s: %s", name_short_job(step->name), reason_text(reason.packed).text);
         if (use == PARAMETERS_UNUSED)
             print_notice("%s does not get %.*s, which is not among its `params`", name_short_job(step->name),
@@ -183,16 +192,26 @@ static int check_step(const struct chain *chain, const struct step *step, bool i
     return is_overridden && chain->old ? check_old_override(chain, step) : COMMAND_DONE;
 }
 
-static int sign_values(const struct chain *chain, const char *namespace_name, struct bytes *ret_record)
+// An undeclared variable can make a step run anything, so only --env passes one. The name of a --param, and
+// on the page its value, is the choice of whoever has defined some other step.
+static bool may_override(const struct chain *chain, const struct step *step)
+{
+    const struct signer *signer = &chain->session->signer;
+    if (chain->old)
+        return parameters_override(chain->old, step->definition);
+    return command_line_has(signer->line, "env") && !step->is_foreign &&
+           may_define(chain, &signer->operator_->id, step->definition);
+}
+
+static int sign_values(const struct chain *chain, struct bytes *ret_record)
 {
     CLEANUP(buffer_deinit) struct buffer overridden = {0}, record = {0};
     struct signer *signer = &chain->session->signer;
     struct parameter_set set = chain->set;
     for (size_t i = 0, count = 0; i < chain->step_count; i++) {
         const struct definition *job = chain->jobs[i].definition;
-        const bool is_overridden = count_uses(chain, job, PARAMETERS_TAKEN) < set.count &&
-                                   (chain->old ? parameters_override(chain->old, job)
-                                               : may_define(chain, &signer->operator_->id, job));
+        const bool is_overridden =
+            count_uses(chain, job, PARAMETERS_TAKEN) < set.count && may_override(chain, &chain->jobs[i]);
         RETURN_IF_ERROR(check_step(chain, &chain->jobs[i], is_overridden));
         if (!is_overridden)
             continue;
@@ -204,7 +223,7 @@ static int sign_values(const struct chain *chain, const char *namespace_name, st
     RETURN_IF_ERROR(check_versions(chain));
     if (chain->session->client.is_own_only)
         print_notice("this worker does not see all jobs; the others get only the values that they declare");
-    memcpy(set.namespace_name, namespace_name, NAME_SIZE);
+    memcpy(set.namespace_name, chain->namespace_name, NAME_SIZE);
     set.stamp = sign_stamp(signer);
     set.authority_number = signer->authority_number;
     set.overridden = buffer_view(&overridden);
@@ -216,7 +235,7 @@ static int sign_values(const struct chain *chain, const char *namespace_name, st
 int chain_values_for_run(struct session *session, struct arena *arena, struct run_request *request)
 {
     CLEANUP(chain_deinit)
-    struct chain chain = {session, arena,
+    struct chain chain = {session, arena, request->namespace_name,
                           .set = {.values = request->variables, .count = request->variable_count}};
     size_t declared_count = 0;
     if (!chain.set.count)
@@ -232,7 +251,7 @@ int chain_values_for_run(struct session *session, struct arena *arena, struct ru
     if (is_alone && !declared_count && !command_line_has(session->signer.line, "from"))
         return COMMAND_DONE;
     request->variable_count = 0;
-    return sign_values(&chain, request->namespace_name, &request->parameters);
+    return sign_values(&chain, &request->parameters);
 }
 
 int chain_values_for_event(struct session *session, struct arena *arena, struct event_record *event)
@@ -241,13 +260,14 @@ int chain_values_for_event(struct session *session, struct arena *arena, struct 
     struct run_request given = {0};
     RETURN_IF_ERROR(run_options_read_variables(session->signer.line, &storage, &given));
     CLEANUP(chain_deinit)
-    struct chain chain = {session, arena, .set = {.values = given.variables, .count = given.variable_count}};
+    struct chain chain = {session, arena, event->namespace_name,
+                          .set = {.values = given.variables, .count = given.variable_count}};
     if (!chain.set.count)
         return COMMAND_DONE;
     name_join_job(event->namespace_name, event->name, chain.event);
     RETURN_IF_ERROR(find_steps(&chain));
     RETURN_IF_ERROR(check_names(&chain));
-    RETURN_IF_ERROR(sign_values(&chain, event->namespace_name, &event->parameters));
+    RETURN_IF_ERROR(sign_values(&chain, &event->parameters));
     if (event->data.size + event->parameters.size > LIMIT_EVENT_DATA_SIZE_MAX)
         return print_failure("the event's data and signed parameters exceed %d bytes; store larger data "
                              "where the job can fetch it",
@@ -258,7 +278,8 @@ int chain_values_for_event(struct session *session, struct arena *arena, struct 
 int chain_values_for_retry(struct session *session, const struct parameter_set *old, struct arena *arena,
                            struct run_request *request)
 {
-    CLEANUP(chain_deinit) struct chain chain = {session, arena, .old = old, .set = *old};
+    CLEANUP(chain_deinit)
+    struct chain chain = {session, arena, request->namespace_name, .old = old, .set = *old};
     RETURN_IF_ERROR(find_steps(&chain));
-    return sign_values(&chain, request->namespace_name, &request->parameters);
+    return sign_values(&chain, &request->parameters);
 }

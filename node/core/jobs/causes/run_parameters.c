@@ -13,12 +13,12 @@
 #include "node/ledger/row_accessors.h"
 #include "proto/record/parameters.h"
 
-// No key may begin a chain with a set that it has copied from another.
-static struct bytes if_signed_by(struct bytes set, struct node_id signer)
+static struct bytes if_own(struct bytes set, struct node_id signer, bool is_event)
 {
-    struct envelope envelope;
-    return !envelope_parse(set, &envelope) && node_id_equal(&envelope.signer, &signer) ? set
-                                                                                       : (struct bytes){0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    return parameters_open_own(set, &signer, is_event, &arena, &(struct parameter_set){0})
+               ? set
+               : (struct bytes){0};
 }
 
 static struct bytes find_in_cause(const struct trigger_sources *sources, const struct hash *cause,
@@ -29,9 +29,9 @@ static struct bytes find_in_cause(const struct trigger_sources *sources, const s
     struct event_record event;
     if (item && !envelope_parse(event_set_envelope(item), &envelope) &&
         !event_record_decode(envelope.body, arena, &event))
-        return if_signed_by(event.parameters, item->signer);
+        return if_own(event.parameters, item->signer, true);
     const struct table_run_request *row = jobs_find_request(sources->jobs, cause);
-    return row ? if_signed_by(row->body.parameters, table_record_signer(row->record)) : (struct bytes){0};
+    return row ? if_own(row->body.parameters, table_record_signer(row->record), false) : (struct bytes){0};
 }
 
 static struct bytes find_in_completion(const struct completions_item *item, struct arena *arena)
