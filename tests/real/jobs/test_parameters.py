@@ -77,6 +77,15 @@ class Parameters(fleet_case.FleetCase):
             self.node.run("retry", job)
         self.expect("a old", "b old", "b old", "c prod old")
 
+    def test_each_day_of_a_backfill_is_retried_with_its_values(self):
+        self.step("a", "--cron", "0 0 1 1 *", "--zone", "UTC")
+        self.broken.with_suffix(".a").touch()
+        self.node.run("run", "a", "--from", "2024-12-30", "--until", "2026-01-03", "--env", "TAG=old", "--wait", status=fleet.FAILED)
+        self.broken.with_suffix(".a").unlink()
+        for run in self.node.ended("a", "failed"):
+            self.node.run("retry", run["run"], "--wait")
+        self.expect("a old", "a old")
+
     def test_a_join_refuses_different_values(self):
         for job in "ab":
             self.step(job, "--cron", "0 0 1 1 *", *DECLARED)

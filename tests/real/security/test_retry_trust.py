@@ -10,6 +10,7 @@ import fleet
 import fleet_case
 
 MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
+PARAMETERS, ENVELOPE_HEAD_SIZE = 1270, 86
 LAST_TASK, DUE, ROOT_TIME, CAUSE_FIELDS = 628, 3, 210, (19, 20, 211, 1203)  # proto/local/control_fields.h
 
 
@@ -171,6 +172,32 @@ class Retry(fleet_case.FleetCase):
         for change in (("--event-from", "operators"), ("--event", "other", "--event-from", "any")):
             self.node.run("set", "deploy", *change)
             self.assertIn("does not accept the event push", self.node.run("retry", run, status=fleet.FAILED).stderr)
+
+    def test_parameters_are_those_of_the_signed_cause(self):
+        node, records = self.node, []
+        node.add("job", "--param", "TO=prod", "--", "false")
+        node.run("run", "job", "--param", "TO=test", "--wait", status=fleet.FAILED)
+        with self.replacing(control.field(PARAMETERS, 1), control.field(PARAMETERS, 0), control.RUNS):
+            self.assertIn("TO=test", node.run("retry", "job", "--wait", status=fleet.FAILED).stdout)
+        with control.proxy(node, lambda request: records.append(request[4]) if request[1] == control.PUT_RECORDS else None):
+            for value in "evil", "good":
+                node.run("run", "job", "--param", f"TO={value}", "--wait", status=fleet.FAILED)
+        evil, good = (control.fields(record[ENVELOPE_HEAD_SIZE:])[PARAMETERS] for record in records)
+
+        def swap(_, reply):
+            return records[1].join(part.replace(good, evil) for part in reply.split(records[1]))
+
+        with control.proxy(node, lambda _: None, swap):
+            self.assertIn("TO=good", node.run("retry", "job").stdout)
+
+    def test_parameters_stay_on_the_nodes_of_their_key(self):
+        node = self.node
+        key = ("--operator", node.operator("ci", "--namespace", "main", "--action", "trigger", "--label", "site=lab"))
+        node.run("label", "one", "site=lab")
+        node.add("job", "--param", "TAG=", "--", "false")
+        node.run(*key, "run", "job", "--param", "TAG=x", "--wait", status=fleet.FAILED)
+        self.assertIn("lift that limit", node.run("retry", "job", status=fleet.FAILED).stderr)
+        node.run(*key, "retry", "job")
 
 
 if __name__ == "__main__":

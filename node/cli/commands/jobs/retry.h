@@ -24,9 +24,12 @@ struct repeat {
     const char **context, **variables; // those of the request, in `arena`
     bool has_node_inputs;              // each node has its own inputs, and so needs its own request
     bool is_calendar;                  // the agent says that the schedule has started the run
-    uint64_t event_stamp;              // of the verified event of that run, or 0
-    struct run_request old;            // the request of that run, or zero
-    struct node_id *targets, *done;    // owned
+    bool is_dependent;                 // or that upstream runs have
+    struct bytes cause_parameters;     // the set in the verified request or event of that run
+    struct node_id cause_signer;
+    uint64_t event_stamp;           // of the verified event of that run, or 0
+    struct run_request old;         // the request of that run, or zero
+    struct node_id *targets, *done; // owned
     size_t target_count, target_capacity, done_count, done_capacity;
 };
 

@@ -108,6 +108,8 @@ static int copy_event(struct repeat *repeat, struct bytes record)
             "that you have seen; use another peer",
             by ? by->name : node->name);
     repeat->event_stamp = event.stamp;
+    repeat->cause_parameters = event.parameters;
+    repeat->cause_signer = envelope.signer;
     add_due(repeat, stamp_wall_ms(event.stamp));
     add_context(repeat, "KATYDID_EVENT", name);
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
@@ -193,12 +195,16 @@ static int copy_request(struct repeat *repeat, struct bytes record)
             "that run of %s had its own arguments or variables for user %s, but the job now runs as "
             "another user; use `katydid run %s`",
             repeat->job, old.user, repeat->job);
-    if ((old.user[0] || old.data.size) && !reaches_all_nodes(&repeat->session, record))
+    const bool has_others_values =
+        old.parameters.size && !node_id_equal(&signed_.signer_id, &repeat->session.signer.operator_->id);
+    if ((old.user[0] || old.data.size || has_others_values) && !reaches_all_nodes(&repeat->session, record))
         return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
                              "to some nodes, and a retry would lift that limit; use `katydid run %s`",
                              repeat->job, repeat->job);
     RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
     repeat->old = old;
+    repeat->cause_parameters = old.parameters;
+    repeat->cause_signer = signed_.signer_id;
     request->has_arguments = old.has_arguments;
     request->arguments = old.arguments;
     request->argument_count = old.argument_count;
@@ -422,7 +428,8 @@ int retry_cause_copy(struct repeat *repeat)
         arena_alloc(&repeat->arena, RUN_REQUEST_CONTEXT_COUNT_MAX, sizeof(char *));
     repeat->request.variables = repeat->variables =
         arena_alloc(&repeat->arena, LIMIT_INPUT_COUNT_MAX, sizeof(char *));
-    if (trigger && trigger->kind == DEFINITION_AFTER)
+    repeat->is_dependent = trigger && trigger->kind == DEFINITION_AFTER;
+    if (repeat->is_dependent)
         return copy_upstream(repeat);
     if (trigger && trigger->kind == DEFINITION_FILE)
         return ask_for_files(repeat);
@@ -431,8 +438,9 @@ int retry_cause_copy(struct repeat *repeat)
             repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
         return COMMAND_DONE;
     }
-    if (run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&
-        run->root.time_ms == run->due_ms) {
+    const bool is_due_time = run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&
+                             run->root.time_ms == run->due_ms;
+    if (is_due_time && !run->has_parameters) { // otherwise a backfill has signed them
         repeat->is_calendar = true;
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
@@ -443,8 +451,8 @@ int retry_cause_copy(struct repeat *repeat)
     if (member_change_decode(record, &run->cause, &change))
         return copy_member(repeat, &change);
     if (record.size)
-        return run->trigger == OCCURRENCE_RUN_REQUEST ? copy_request(repeat, record)
-                                                      : copy_event(repeat, record);
+        return run->trigger == OCCURRENCE_RUN_REQUEST || is_due_time ? copy_request(repeat, record)
+                                                                     : copy_event(repeat, record);
     // An edit of the schedule hides which trigger it was. The runner knows whether it has files for the run.
     if (!trigger && run->trigger != OCCURRENCE_RUN_REQUEST && run->has_run && !run->root.time_ms &&
         hash_equal(&run->root.cause, &run->cause) && due_count_kind(definition, DEFINITION_FILE))

@@ -53,11 +53,18 @@ int retry_parameters_copy(struct repeat *repeat)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     struct parameter_set set;
-    if (!repeat->run->has_parameters)
+    if (!repeat->run->has_parameters && !repeat->cause_parameters.size)
         return COMMAND_DONE;
     if (reason_code(repeat->run->reason) == REASON_PARAMETERS_DIFFER)
         return print_failure("%s: %s", repeat->job, reason_text(REASON_CONST(PARAMETERS_DIFFER)).text);
-    if (!result_fetch_parameters(&repeat->session.client, repeat->run, &repeat->arena, &set))
+    // The agent could present any set, so a run that has a cause of its own gets only the one signed in that.
+    if (!repeat->is_dependent && !parameters_open_own(repeat->cause_parameters, &repeat->cause_signer,
+                                                      !repeat->old.stamp, &repeat->arena, &set))
+        return print_failure(
+            "the parameters of that run of %s do not belong to its cause; use `katydid run %s --param`",
+            repeat->job, repeat->job);
+    if (repeat->is_dependent &&
+        !result_fetch_parameters(&repeat->session.client, repeat->run, &repeat->arena, &set))
         return print_failure("the parameters of that run of %s are not stored on any reachable node; use "
                              "`katydid run %s --param`",
                              repeat->job, repeat->job);

@@ -118,9 +118,12 @@ struct ledger_root cause_root(const struct trigger_sources *sources, const struc
 
 static struct bytes find_record(const struct trigger_sources *sources, const struct attempts_key *key)
 {
-    if (key->trigger == OCCURRENCE_RUN_REQUEST) {
+    const bool is_manual = key->trigger == OCCURRENCE_RUN_REQUEST;
+    if (is_manual || run_kind_of_key(key) == RUN_BACKFILL) {
         const struct table_run_request *row = jobs_find_request(sources->jobs, &key->cause);
-        return row ? table_record_bytes(row->record) : (struct bytes){0};
+        // `retry` needs a backfill's request only to verify its parameters.
+        return row && (is_manual || row->body.parameters.size) ? table_record_bytes(row->record)
+                                                               : (struct bytes){0};
     }
     if (key->due_ms)
         return (struct bytes){0};
