@@ -137,6 +137,33 @@ class Shares(fleet_case.FleetCase):
         for job in "lines", "files":
             fleet.wait_until(lambda job=job: self.node.ended(job, "ok"), 60, f"{job} runs")
 
+    def test_serial_chain_of_another_namespace(self):
+        self.start()
+        self.node.add("own", "--serial-chain", "--", "true")
+        self.node.add("lab/hold", *self.guest, "--after", "main/own", "--", "sleep", "999")
+        for count in 1, 2:
+            self.node.run("run", "own")
+            fleet.wait_until(lambda: len(self.node.ended("own", "ok")) == count, 30, "the job runs")
+        self.node.run("run", "own", "--chain")
+
+    def test_undecided_steps(self):
+        self.start()
+        node = self.node
+        node.add("a", "--", "false")
+        node.add("b", "--after", "a", "--", "true")
+        node.add("join", "--after", "a", "--after", "b", "--", "true")
+        node.add("unlock", "--after", "join", "--outcome", "any", "--", "true")
+        node.add("lab/a", "--", "false")
+        # Each of the last jobs needs a query with a large answer for each run.
+        self.apply(["after: lab/a"] * 100 + ["after: {jobs: ['lab/j??', lab/a], wait: any}"] +
+                   ["after: {jobs: [lab/a, lab/j100], wait: any}"] * 300)
+        for _ in range(8):
+            node.run("run", "lab/a", "--wait", status=fleet.FAILED)
+        node.run("run", "a")
+        fleet.wait_until(lambda: node.ended("unlock", "ok"), 30, "another key's clean-up runs")
+        node.run("key", "grant", "guest", "--triggers", "20")
+        self.expect("key guest", "waiting runs")
+
 
 if __name__ == "__main__":
     fleet_case.main()

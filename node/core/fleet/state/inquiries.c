@@ -1,12 +1,16 @@
 #include "node/core/fleet/state/inquiries.h"
 
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/core/fleet/state/self.h"
 #include "node/ledger/attempt_table.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 enum { CLAIMS_DELAY_MS = 10 * 1000 }; // time for the last records to arrive
+enum { STEPS_PER_TRIGGER = 16 };      // a key's share of INQUIRY_STEP
 
 static int compare(const struct tree_node *node, const void *key)
 {
@@ -35,6 +39,9 @@ void inquiries_deinit(struct inquiries *inquiries)
 {
     while (inquiries->all.count)
         free_inquiry(tree_pop_any(&inquiries->all));
+    for (size_t kind = 0; kind < INQUIRY_KIND_COUNT; kind++)
+        free(inquiries->queues[kind].lanes);
+    share_deinit(&inquiries->steps);
 }
 
 struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledger_root *root)
@@ -108,6 +115,59 @@ struct inquiry *inquiry_open(struct self *self, enum inquiry_kind kind,
     return inquiry;
 }
 
+static uint64_t trigger_limit(const struct self *self, const struct node_id *key)
+{
+    const struct scope *scope = permission_find_scope(&self->authority, key);
+    return scope ? scope_trigger_limit(scope) : 0;
+}
+
+bool inquiry_share_is_used_up(const struct self *self, const struct node_id *key)
+{
+    return share_reaches(share_used(&self->inquiries.steps, key),
+                         (struct share_amount){.count = STEPS_PER_TRIGGER * trigger_limit(self, key)});
+}
+
+struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
+                                  const struct ledger_occurrence *subject, uint64_t delay_ms,
+                                  size_t detail_size)
+{
+    const bool is_new = !inquiry_find(self, INQUIRY_STEP, subject);
+    if (is_new && inquiry_share_is_used_up(self, key))
+        return NULL;
+    struct inquiry *inquiry = inquiry_open(self, INQUIRY_STEP, subject, delay_ms, detail_size);
+    if (is_new) {
+        inquiry->payer = *key;
+        share_charge(&self->inquiries.steps, &(struct share_owner){*key, SHARE_RESTRICTED}, SHARE_ONE);
+    }
+    return inquiry;
+}
+
+void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key)
+{
+    struct inquiry_queue *queue = &self->inquiries.queues[inquiry->kind];
+    const struct node_id owner = key && trigger_limit(self, key) ? *key : (struct node_id){{0}};
+    struct inquiry_lane *lane = FIND_BY(queue->lanes, queue->lane_count, key, &owner);
+    inquiry->state = INQUIRY_QUEUED;
+    inquiry->next = NULL;
+    if (lane) {
+        lane->last->next = inquiry;
+        lane->last = inquiry;
+    } else {
+        *APPEND(queue->lanes, queue->lane_count, queue->lane_capacity) =
+            (struct inquiry_lane){owner, inquiry, inquiry};
+    }
+}
+
+struct inquiry *inquiry_dequeue(struct inquiry_queue *queue)
+{
+    const struct inquiry_lane lane = queue->lanes[0];
+    queue->lane_count--;
+    memmove(queue->lanes, queue->lanes + 1, queue->lane_count * sizeof lane);
+    if (lane.first->next)
+        queue->lanes[queue->lane_count++] = (struct inquiry_lane){lane.key, lane.first->next, lane.last};
+    return lane.first;
+}
+
 void inquiry_open_cause(struct self *self, const struct ledger_occurrence *run,
                         const struct inquiry_cause *cause, const char *reason, uint64_t delay_ms)
 {
@@ -123,6 +183,8 @@ void inquiry_close(struct self *self, struct inquiry *inquiry)
     assert(inquiry->state == INQUIRY_ASKING);
     timer_stop(&self->timers, &inquiry->timer);
     self->inquiries.queues[inquiry->kind].count--;
+    if (!node_id_is_zero(&inquiry->payer))
+        share_release(&self->inquiries.steps, &inquiry->payer, SHARE_ONE);
     free_inquiry(tree_remove(&self->inquiries.all, inquiry));
 }
 

@@ -7,6 +7,7 @@
 #define NODE_CORE_FLEET_STATE_INQUIRIES_H
 
 #include "crdt/avl_tree.h"
+#include "crdt/fair_share.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "proto/record/ledger_records.h"
 
@@ -44,7 +45,8 @@ struct inquiry {
     struct ledger_occurrence subject; // has only the fields that the kind needs
     enum inquiry_state state;
     struct timeout timer;
-    struct inquiry *next;  // in its queue
+    struct inquiry *next;  // in its lane
+    struct node_id payer;  // the key whose share it counts towards, or zero
     uint64_t woken_ms;     // monotonic time of the last inquiry_open()
     uint64_t return_count; // that of membership/contact_history.h when the query began
     uint32_t miss_count;   // incomplete answers in a row
@@ -53,8 +55,14 @@ struct inquiry {
     void *detail, *list;   // owned, for the kind's own use
 };
 
-struct inquiry_queue { // of one kind
+struct inquiry_lane {   // never empty
+    struct node_id key; // that has signed the jobs; zero for all keys whose jobs have no limits
     struct inquiry *first, *last;
+};
+
+struct inquiry_queue {          // of one kind
+    struct inquiry_lane *lanes; // owned; they take turns, so that no key can hold up the others
+    size_t lane_count, lane_capacity;
     size_t count, asking_count; // `count` includes those that rest
     uint64_t rest_ms;           // monotonic time before which no further query starts
 };
@@ -73,7 +81,8 @@ struct inquiry_survey {                 // what reconcile/reconciler.h has last 
 struct inquiries {
     struct tree all; // owns them; ordered by kind and subject
     struct inquiry_queue queues[INQUIRY_KIND_COUNT];
-    struct timeout timer; // for the next queries
+    struct share_accounts steps; // the INQUIRY_STEP of each key
+    struct timeout timer;        // for the next queries
     timer_callback *on_due;
     void *context;
     // Events and run requests that expired up to this wall time have their inquiries. Later ones must not be
@@ -115,6 +124,14 @@ void inquiries_deinit(struct inquiries *inquiries);
 // pursued within `delay_ms`.
 struct inquiry *inquiry_open(struct self *self, enum inquiry_kind kind,
                              const struct ledger_occurrence *subject, uint64_t delay_ms, size_t detail_size);
+// Like inquiry_open(), for an INQUIRY_STEP about a job of `key`. Returns NULL if it exceeds that key's share.
+struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
+                                  const struct ledger_occurrence *subject, uint64_t delay_ms,
+                                  size_t detail_size);
+bool inquiry_share_is_used_up(const struct self *self, const struct node_id *key);
+// Queues an inquiry about a job of `key`, which is NULL if the job is unknown.
+void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key);
+struct inquiry *inquiry_dequeue(struct inquiry_queue *queue); // the queue must have a lane
 // Opens an INQUIRY_CAUSE, unless there is one. Copies the packed reason to its `list`.
 void inquiry_open_cause(struct self *self, const struct ledger_occurrence *run,
                         const struct inquiry_cause *cause, const char *reason, uint64_t delay_ms);

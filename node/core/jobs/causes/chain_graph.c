@@ -3,6 +3,8 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -55,14 +57,34 @@ void chain_graph_add_earlier(struct chain_graph *graph, const struct jobs *jobs)
     }
 }
 
+bool chain_graph_may_join(const struct jobs *jobs, const struct job *job, const struct job *earlier)
+{
+    const struct scope *scope = permission_find_scope(&jobs->self->authority, &job->spec.signer);
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    return scope && name_split_job(earlier->name, namespace_name, name) &&
+           scope_has_namespace(scope, namespace_name);
+}
+
+// Adds `job` if it may join one of the graph's first `count` jobs.
+static void add_follower(struct chain_graph *graph, const struct jobs *jobs, const struct job *job,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (chain_graph_may_join(jobs, job, graph->jobs[i])) {
+            chain_graph_add(graph, job);
+            return;
+        }
+}
+
 void chain_graph_add_later(struct chain_graph *graph, struct trigger_sources *sources)
 {
     const struct completions *store = &sources->completions;
+    const size_t given_count = graph->count;
     completions_refresh(sources);
     for (size_t next = 0; next < graph->count && !graph->is_truncated; next++)
         NAME_INDEX_FOR_EACH (i, &store->index, graph->jobs[next]->name)
             if (completions_is_step_after(&store->downstreams[i], graph->jobs[next]->name))
-                chain_graph_add(graph, store->downstreams[i].job);
+                add_follower(graph, sources->jobs, store->downstreams[i].job, given_count);
 }
 
 void chain_graph_list_steps(struct trigger_sources *sources, const struct job *job, struct buffer *out)

@@ -2,6 +2,10 @@
 //
 // A job is a step after each job that it names or matches in an `after` trigger. A hook is none, and neither
 // is a join by window, whose run has several roots. Their runs begin chains of their own.
+//
+// Any key can make its job follow any other. Such a job is a later step only if its key has rights in the
+// namespace of the jobs that the search begins with. Otherwise it could keep their chain runs open, or fail
+// them.
 #ifndef NODE_CORE_JOBS_CAUSES_CHAIN_GRAPH_H
 #define NODE_CORE_JOBS_CAUSES_CHAIN_GRAPH_H
 
@@ -23,6 +27,8 @@ struct chain_graph {
 
 void chain_graph_deinit(struct chain_graph *graph);
 void chain_graph_add(struct chain_graph *graph, const struct job *job);
+// Returns true if the key that has signed `job` has rights in the namespace of `earlier`.
+bool chain_graph_may_join(const struct jobs *jobs, const struct job *job, const struct job *earlier);
 // These add every step before, or after, any job of the graph.
 void chain_graph_add_earlier(struct chain_graph *graph, const struct jobs *jobs);
 void chain_graph_add_later(struct chain_graph *graph, struct trigger_sources *sources);

@@ -3,6 +3,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/ledger/history_page.h"
@@ -55,11 +56,8 @@ static void plan_queries(struct ingest *ingest, uint64_t at_ms)
 
 static void enqueue(struct ingest *ingest, struct inquiry *inquiry)
 {
-    struct inquiry_queue *queue = &ingest->self->inquiries.queues[inquiry->kind];
-    inquiry->state = INQUIRY_QUEUED;
-    inquiry->next = NULL;
-    *(queue->first ? &queue->last->next : &queue->first) = inquiry;
-    queue->last = inquiry;
+    const struct job *job = jobs_find(ingest->jobs, inquiry->subject.job);
+    inquiry_enqueue(ingest->self, inquiry, job ? &job->spec.signer : NULL);
     plan_queries(ingest, 0);
 }
 
@@ -137,7 +135,7 @@ static void on_answer(void *context, struct answer *answer)
     queue->asking_count--;
     queue->rest_ms =
         MAX_OF(queue->rest_ms, ingest->self->now_ms + answer->history.count / REST_ROW_COUNT * REST_MS);
-    if (queue->first)
+    if (queue->lane_count)
         plan_queries(ingest, 0);
     const bool has_read_failed = answer->local && answer->unreachable_count;
     if (!may_reconcile(ingest) || has_read_failed ||
@@ -158,14 +156,13 @@ static void on_answer(void *context, struct answer *answer)
 static void serve_queue(struct ingest *ingest, struct inquiry_queue *queue, const struct inquiry_rule *rule)
 {
     struct self *self = ingest->self;
-    for (size_t count = 0; queue->first && queue->asking_count < rule->parallel_count; count++) {
+    for (size_t count = 0; queue->lane_count && queue->asking_count < rule->parallel_count; count++) {
         if (self->now_ms < queue->rest_ms || count == STEP_COUNT) {
             plan_queries(ingest, MAX_OF(queue->rest_ms, self->now_ms + 1));
             return;
         }
-        struct inquiry *inquiry = queue->first;
+        struct inquiry *inquiry = inquiry_dequeue(queue);
         const uint64_t steps = self->effort.calendar_steps;
-        queue->first = inquiry->next;
         inquiry->state = INQUIRY_ASKING;
         timer_stop(&self->timers, &inquiry->timer);
         ask(ingest, inquiry);

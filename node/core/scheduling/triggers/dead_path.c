@@ -171,8 +171,10 @@ static void ask_fleet(struct schedule *schedule, const struct job *job, const st
     if ((!is_responsible && !asked.is_pressing) ||
         (!asked.has_pass && dead_path_is_decided(schedule, job, asked.trigger, root)))
         return;
-    struct inquiry *inquiry = inquiry_open(schedule->self, INQUIRY_STEP, &subject,
-                                           is_responsible ? JOIN_MS : STAND_IN_MS, sizeof asked);
+    struct inquiry *inquiry = inquiry_open_step(schedule->self, &job->spec.signer, &subject,
+                                                is_responsible ? JOIN_MS : STAND_IN_MS, sizeof asked);
+    if (!inquiry) // `status` names the key
+        return;
     struct dead_path_question *question = inquiry->detail;
     question->is_pressing |= asked.is_pressing;
     question->has_pass |= asked.has_pass;

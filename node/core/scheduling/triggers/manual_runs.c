@@ -304,7 +304,7 @@ static void hold_serial_chains(struct schedule *schedule, const struct job *job,
     chain_graph_add(&graph, job);
     chain_graph_add_earlier(&graph, schedule->jobs);
     for (size_t i = 1; i < graph.count; i++)
-        if (graph.jobs[i]->spec.is_serial_chain)
+        if (graph.jobs[i]->spec.is_serial_chain && chain_graph_may_join(schedule->jobs, job, graph.jobs[i]))
             inquiry_open_chain(schedule->self, graph.jobs[i]->name, retry->root, is_new ? CLAIM_MS : 0);
 }
 
