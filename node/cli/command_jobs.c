@@ -19,9 +19,16 @@
         "task", "N", .help = "only this task of the batch; the same as BATCH:N"                              \
     }
 
+#define FORCE                                                                                                \
+    {                                                                                                        \
+        "force", NULL,                                                                                       \
+            .help = "go ahead even if a chain run that is under way then cannot clean up properly"           \
+    }
+
 static const struct command_option APPLY[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"exit-code", NULL, .help = "with --dry-run: exit with 6 if anything would change"},
+    FORCE,
 
     {"prune", NULL,
      .help = "also delete the jobs of this folder or --source that no file defines any more; with only "
@@ -49,6 +56,7 @@ static const struct command_option HISTORY[] = {
 static const struct command_option REVERT[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"print", NULL, .help = "only print that version as a job file"},
+    FORCE,
     {"replaces", "RECORDS", .help = "only if nobody else has changed the job; see `katydid help apply`"},
     COMMAND_ACCEPT,
 };
@@ -186,12 +194,14 @@ static const struct command_option *cp_option(size_t index)
 
 static const struct command_option SET[] = {
     OF_TASK,
+    FORCE,
     {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
      .is_repeatable = true},
     COMMAND_ACCEPT,
 };
 
-static const struct command_option EDIT[] = {COMMAND_ACCEPT};
+static const struct command_option EDIT[] = {FORCE, COMMAND_ACCEPT};
+static const struct command_option RM[] = {FORCE};
 
 static const struct command_option EMIT[] = {
     {"data", "TEXT", .help = "data for the job, passed in KATYDID_EVENT_DATA; at most 4 KiB"},
@@ -291,7 +301,7 @@ static const struct command COMMANDS[] = {
             "resume a paused job or a stopped rollout", .example = "resume backup", COMMAND_OPTIONS(RESUME),
             .details = COMMAND_PATTERNS),
     COMMAND("rm", commands_rm, "JOB...", 1, SIZE_MAX, "delete a job; its history is kept for 30 days",
-            .example = "rm backup", .details = COMMAND_PATTERNS),
+            .example = "rm backup", COMMAND_OPTIONS(RM), .details = COMMAND_PATTERNS),
     COMMAND("history", commands_history, "[JOB]", 0, 1, "show who changed what, and when",
             .example = "history backup --diff", COMMAND_OPTIONS(HISTORY),
             .details = "Lists edits, deletions, pauses, manual runs, commands, labels, invites, keys and "

@@ -137,6 +137,9 @@ static void load_row(struct core *core, const struct event_row *row)
         ledger_apply_row(&core->ingest, row);
     else if (strcmp(row->is.meta.key, "unpinned") == 0)
         core->jobs.unpinned_ms = decimal_of(row->is.meta.value);
+    else if (strcmp(row->is.meta.key, COMPLETIONS_REWIRED_META) == 0)
+        core->sources.completions.rewired_ms =
+            (int64_t)reader_u64(&(struct reader){.rest = row->is.meta.value});
     else if (strcmp(row->is.meta.key, "unchained") == 0)
         core->sources.completions.unchained_ms = decimal_of(row->is.meta.value);
     else if (strcmp(row->is.meta.key, "drained") == 0)

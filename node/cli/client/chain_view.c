@@ -64,7 +64,8 @@ const struct control_run *chain_view_find(const struct chain_view *view, const c
 bool chain_view_is_retryable(const struct control_run *step)
 {
     const enum ledger_status status = run_status_of_reply(step);
-    return step->step == CONTROL_STEP_RUN && status != LEDGER_OK && status != LEDGER_OPEN;
+    return step->step == CONTROL_STEP_RUN && status != LEDGER_OK && status != LEDGER_OPEN &&
+           reason_code(step->reason) != REASON_STEP_REMOVED;
 }
 
 bool chain_view_can_continue(const struct chain_view *view)

@@ -240,6 +240,28 @@ class ChainRuns(fleet_case.FleetCase):
         self.node.run("retry", chain, "--chain")
         self.assertEqual(self.starts(), "00011")
 
+    def test_edits_beside_a_waiting_clean_up(self):
+        self.toggle("left.slow")
+        self.define(first="node: one", left=DIAMOND["right"], sweep="after: {job: left, outcome: any}")
+        self.node.run("run", "first")
+        fleet.wait_until(lambda: self.log("left"), 20, "the step runs")
+        for edit in ("rm", "left"), ("set", "sweep", "--after", "first", "--outcome", "any"):
+            self.assertIn("--force", self.node.run(*edit, status=fleet.FAILED).stderr)
+        self.define(right=DIAMOND["left"], sweep="after: {jobs: [left, right], outcome: any}")
+        self.node.stop()
+        self.node.start()
+        self.node.run("cancel", "first")
+        fleet.wait_until(lambda: self.log("sweep"), 30, "the clean-up has run")
+
+    def test_cancel_names_the_steps_behind_a_removed_one(self):
+        self.toggle("left.slow")
+        self.define(first="node: one", left=DIAMOND["left"], right="after: {job: left}")
+        self.node.run("run", "first")
+        fleet.wait_until(lambda: self.log("left"), 20, "the step runs")
+        self.node.run("rm", "left")
+        self.assertEqual(self.node.ask("cancel", "first", status=fleet.PARTIAL)["chain_runs"][0]["not_cancelled"], ["left", "right"])
+        self.node.run("cancel", "left")
+
     @released.may_join
     def test_upgrade_starts_no_clean_up_for_an_earlier_failure(self):
         old = self.fleet.join("old", self.node, binary=released.binary("1.1.0"))

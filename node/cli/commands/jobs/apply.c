@@ -23,6 +23,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
+#include "node/cli/validate/chain_edits.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
@@ -261,6 +262,7 @@ static int plan_job(void *context, const struct job_view *view)
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     if (kind == STEP_CHANGED)
         RETURN_IF_ERROR(job_webhook_check_spread(&plan->session, base, definition));
+    RETURN_IF_ERROR(chain_edits_check(&plan->session, view, definition));
     struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
     if (base)
@@ -317,6 +319,7 @@ static int plan_removal(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
+    RETURN_IF_ERROR(chain_edits_check(&plan->session, view, NULL));
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
     step->was_service = definition_is_service(definition);

@@ -15,6 +15,7 @@
 #include "node/os/clock.h"
 #include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -197,7 +198,7 @@ static int cancel_run(const struct command_line *line, struct cancellation *canc
     struct session *session = &cancellation->session;
     const struct job_view *job = &session->view;
     const bool wants_chain = command_line_has(line, "chain"), is_exact = run_ref_matches(ref, row);
-    const bool may_be_chain = wants_chain || (job->row && job->row->has_next_step);
+    const bool may_be_chain = wants_chain || !(ledger_root_is_zero(&row->root) || transient_is_job(job->job));
     if (wants_chain && ledger_root_is_zero(&row->root))
         return print_failure(
             "run %s has no history yet; cancel it without --chain, or name an earlier step's run", ref->run);
@@ -222,6 +223,20 @@ static int cancel_run(const struct command_line *line, struct cancellation *canc
                             "%s is an earlier attempt; `katydid runs %s` shows the present one", ref->run,
                             name_short_job(job->job));
     return cancel(cancellation, &row->run, false);
+}
+
+// Returns true if the job has later steps, or had them in its last run.
+static bool has_steps(struct session *session)
+{
+    CLEANUP(chain_roots_deinit) struct chain_roots roots = {0};
+    CLEANUP(chain_view_deinit) struct chain_view view = {0};
+    const struct control_request last = {.kind = CONTROL_RUNS, .job = session->view.job, .limit = 1};
+    if (!session->view.row || transient_is_job(last.job))
+        return false;
+    return session->view.row->has_next_step ||
+           (chain_roots_add(&roots, &session->client, &last) && roots.count &&
+            chain_view_load(&view, &session->client, last.job, &roots.items->root, false) &&
+            chain_view_has_steps(&view));
 }
 
 int commands_cancel(const struct command_line *line)
@@ -256,7 +271,7 @@ int commands_cancel(const struct command_line *line)
         due_count_kind(&session->view.signed_.definition, DEFINITION_AFTER))
         return print_usage("--chain takes a run, or the first job of a chain; `katydid graph %s` shows it",
                            name_short_job(ref.job));
-    if (session->view.row && session->view.row->has_next_step && !only_dismisses &&
+    if (!only_dismisses && has_steps(session) &&
         chain_roots_each_open(&session->client, session->view.job, sign_chain, &cancellation) != COMMAND_DONE)
         cancellation.is_partial = true;
     return cancel(&cancellation, NULL, only_dismisses);

@@ -23,6 +23,7 @@
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/set_options.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/chain_edits.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
@@ -152,6 +153,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     RETURN_IF_ERROR(nodes_fit_pin(editing->session, definition));
     if (is_unchanged(editing, definition))
         return COMMAND_DONE;
+    RETURN_IF_ERROR(chain_edits_check(editing->session, editing->view, definition));
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     RETURN_IF_ERROR(demand_fit_triggers(editing->session, definition, editing->base.definition));

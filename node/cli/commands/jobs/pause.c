@@ -15,6 +15,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time_parser.h"
+#include "node/cli/validate/chain_edits.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
@@ -269,6 +270,7 @@ static int remove_job(struct change *change, const struct job_view *view)
                               .stamp = sign_stamp(&session->signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
+    RETURN_IF_ERROR(chain_edits_check(session, view, NULL));
     struct dropped *dropped = &change->dropped[change->at];
     dropped->is_service = definition_is_service(definition);
     dropped->join = active_runs_find_join(&session->client, definition, NULL);

@@ -131,6 +131,33 @@ bool chain_graph_is_reopened(const struct jobs *jobs, const struct job *job, con
     return false;
 }
 
+bool chain_graph_has_clean_up(struct trigger_sources *sources, const struct job *job)
+{
+    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
+    char node[NAME_SIZE];
+    snprintf(node, sizeof node, "%s", jobs_definition(sources->jobs, job)->node);
+    chain_graph_add(&graph, job);
+    chain_graph_add_later(&graph, sources);
+    for (size_t i = 1; sources->self->directory.nodes.count > 1 && i < graph.count; i++) {
+        const struct definition *step = jobs_definition(sources->jobs, graph.jobs[i]);
+        const bool is_local = job->spec.is_per_node ? graph.jobs[i]->spec.is_per_node
+                                                    : node[0] && strcmp(node, step->node) == 0;
+        for (size_t k = 0; !is_local && k < step->trigger_count; k++)
+            if (upstream_is_step(&step->triggers[k]) && step->triggers[k].outcome == DEFINITION_OUTCOME_ANY)
+                return true;
+    }
+    return false;
+}
+
+int64_t chain_graph_patience_ms(const struct jobs *jobs, const struct job *job)
+{
+    enum { STOP_MS = 60 * 1000 };
+    const struct definition *definition = jobs_definition(jobs, job);
+    if (job->spec.is_per_node)
+        return job->spec.has_dependencies ? completions_window_ms(jobs, job) : INT64_MAX;
+    return definition->node[0] ? definition_time_limit_ms(definition) + STOP_MS : INT64_MAX;
+}
+
 const char *chain_graph_find_old_node(const struct jobs *jobs)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));)

@@ -38,6 +38,11 @@ void chain_graph_list_steps(struct trigger_sources *sources, const struct job *j
 // `node`. With `is_by_tasks`, only unexpired ones of earlier jobs on every node count.
 bool chain_graph_is_reopened(const struct jobs *jobs, const struct job *job, const struct ledger_root *root,
                              const struct node_id *node, bool is_by_tasks);
+// Returns true if a later step cleans up after `job`, and can do so while a node of `job` is offline.
+bool chain_graph_has_clean_up(struct trigger_sources *sources, const struct job *job);
+// Returns for how long such a clean-up waits for an attempt on an offline peer, or INT64_MAX. That peer does
+// not repeat the attempt afterwards.
+int64_t chain_graph_patience_ms(const struct jobs *jobs, const struct job *job);
 // Returns the name of a node that is too old to record steps that were not reached, and passes; or NULL.
 const char *chain_graph_find_old_node(const struct jobs *jobs);
 

@@ -87,6 +87,14 @@ bool completions_ends_step(const struct trigger_sources *sources, const struct e
     return false;
 }
 
+void completions_note_rewired(struct trigger_sources *sources)
+{
+    uint8_t value[8];
+    sources->completions.rewired_ms = sources->self->wall_ms;
+    bytes_store((uint64_t)sources->self->wall_ms, value, sizeof value);
+    outbox_write_meta(&sources->self->outbox, COMPLETIONS_REWIRED_META, bytes_of(value, sizeof value));
+}
+
 void completions_check_rewired(struct trigger_sources *sources, const struct event_row *row)
 {
     enum { EDIT_MS = 1000 }; // time for the other records of one `apply` to arrive

@@ -560,7 +560,9 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 {
     struct event_row single;
     completions_refresh(sources);
-    if (sources->completions.rewired_ms && row_written_ms(row) > sources->completions.rewired_ms - 1000)
+    if (sources->completions.rewired_ms &&
+        row_written_ms(row) >
+            MAX_OF(sources->completions.rewired_ms - 1000, sources->self->wall_ms - COMPLETIONS_WINDOW_MS))
         completions_check_rewired(sources, row);
     const bool is_used = sources->completions.downstream_count || sources->completions.replaced_count;
     for (uint32_t i = 0; is_used && row_single(row, i, &single); i++)

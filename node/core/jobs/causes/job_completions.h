@@ -95,7 +95,7 @@ struct completions {
     size_t woken_count, woken_capacity;
     char next_woken[NAME_JOB_SIZE]; // where the next step continues in `woken`, or ""
     uint64_t serial;                // sequence number of the newest item
-    int64_t rewired_ms;             // wall time at which this process last saw a dependency removed, or 0
+    int64_t rewired_ms;             // wall time at which this node last saw a dependency removed, or 0
     int64_t unchained_ms;           // Unix time of the last record that this node got under version 1.1, or 0
 };
 
@@ -145,6 +145,8 @@ bool completions_takes_all(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream, const char *job);
 // Returns true if some trigger needs this result or skip record in that way.
 bool completions_ends_step(const struct trigger_sources *sources, const struct event_row *row);
+#define COMPLETIONS_REWIRED_META "rewired"
+void completions_note_rewired(struct trigger_sources *sources); // sets and stores `rewired_ms`
 // Has the chain run of this outcome searched for steps that are cut off, if it began before `rewired_ms`.
 void completions_check_rewired(struct trigger_sources *sources, const struct event_row *row);
 // Returns true if the job's joins run again in a later pass of their chain.

@@ -153,6 +153,20 @@ static void add_edges(struct chain_tally *tally, struct trigger_sources *sources
         }
 }
 
+// Returns true if the step's run on every node has ended after an edit or `rm`, so that nothing signs its
+// outcome.
+static bool lacks_summary(const struct ingest *ingest, const struct chain_step *step)
+{
+    if (step->state != STEP_ENDED || !step->run_count || !step->runs->row->is_derived ||
+        (step->job && step->job->spec.is_per_node))
+        return false;
+    const struct table_job *row = jobs_row(ingest->jobs, step->name);
+    return row && completions_has_next_step(ingest->sources, step->name) &&
+           step->runs->result.ended_ms > (step->job
+                                              ? stamp_wall_ms(step->job->spec.since)
+                                              : table_job_deleted_ms(row, step->runs->row->incarnation));
+}
+
 // Decides the steps in topological order, by a depth-first search. In a cycle, one input still counts as
 // outside.
 static void decide_all(struct chain_tally *tally, const struct ingest *ingest)
@@ -169,6 +183,7 @@ static void decide_all(struct chain_tally *tally, const struct ingest *ingest)
             step->is_visited = true;
             if (top->edge == step->edge_count) {
                 chain_step_decide(ingest, tally, step);
+                step->lacks_summary = lacks_summary(ingest, step);
                 tally->order[tally->order_count++] = stack[--height].step;
             } else if (tally->steps[step->edges[top->edge].from].is_visited) {
                 const size_t depth = tally->steps[step->edges[top->edge++].from].depth + 1;
@@ -241,6 +256,15 @@ static struct chain_step *find_listed(const struct chain_tally *tally, const str
                : NULL;
 }
 
+static void cut_off(struct chain_step *step)
+{
+    const bool was_meant = step->edge_count && !step->run_count;
+    step->is_member = step->is_cut_off = true;
+    step->state = STEP_ENDED;
+    step->status = was_meant ? LEDGER_MISSED : LEDGER_CANCELLED;
+    step->reason = reason_make(was_meant ? REASON_STEP_CUT_OFF : REASON_STEP_REMOVED);
+}
+
 // Ends the listed steps that have left the chain without an outcome. One that still depends on the chain was
 // meant to run.
 static void mark_cut_off(struct chain_tally *tally, const struct history *history)
@@ -249,10 +273,16 @@ static void mark_cut_off(struct chain_tally *tally, const struct history *histor
         struct chain_step *step = find_listed(tally, history, i);
         if (!step || step->state != STEP_OUTSIDE || (step->is_member && !step->is_rewired))
             continue;
-        step->is_member = step->is_cut_off = true;
-        step->state = STEP_ENDED;
-        step->status = step->edge_count ? LEDGER_MISSED : LEDGER_CANCELLED;
-        step->reason = reason_make(step->edge_count ? REASON_STEP_CUT_OFF : REASON_STEP_REMOVED);
+        cut_off(step);
+    }
+    // A step that was added after its turn gets the record in place of those that now wait for it.
+    for (size_t i = tally->order_count; i-- > 0;) {
+        struct chain_step *step = &tally->steps[tally->order[i]];
+        if (step->is_member && step->lacks_summary)
+            cut_off(step);
+        for (size_t k = 0; step->is_cut_off && k < step->edge_count; k++)
+            if (tally->steps[step->edges[k].from].is_rewired)
+                cut_off(&tally->steps[step->edges[k].from]);
     }
 }
 
@@ -274,7 +304,7 @@ static void mark_members(struct chain_tally *tally, const struct history *histor
             const struct chain_step *from = &tally->steps[edge->from];
             step->is_rewired |=
                 step->state == STEP_OUTSIDE &&
-                (from->is_rewired || (!from->job && from->state == STEP_OUTSIDE) ||
+                (from->is_rewired || from->lacks_summary || (!from->job && from->state == STEP_OUTSIDE) ||
                  (from->is_member && stamp_wall_ms(jobs_since(step->job, edge->trigger)) > began_ms));
             if (from->is_member && from->state == STEP_OUTSIDE && !step->reason.packed[0])
                 step->reason = reason_make(REASON_STEP_WAITS, from->name);

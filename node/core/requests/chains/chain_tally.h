@@ -54,8 +54,9 @@ struct chain_step {
     bool has_beginning; // one of its runs has begun a chain
     bool is_member;     // of the chain run that was asked for
     bool is_rewired;    // it is outside, and its trigger or an earlier one is newer than the chain run
-    bool is_cut_off;    // it is listed, has no record, and no trigger leads to it any more
-    bool is_clean_up;   // it, or every step directly before it, also runs after a failure
+    bool lacks_summary;
+    bool is_cut_off;  // an edit has left it without a record that the next steps could follow
+    bool is_clean_up; // it, or every step directly before it, also runs after a failure
 };
 
 struct chain_tally {          // valid during one step of the core

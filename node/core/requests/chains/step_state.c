@@ -37,7 +37,7 @@ static size_t add_edge(struct inputs *inputs, const struct chain_tally *tally, c
     const struct chain_step *from = &tally->steps[edge->from];
     struct upstream_result last = from->run_count ? from->runs[0].result : from->input;
     size_t count = 0;
-    edge->is_used = from->state != STEP_OUTSIDE &&
+    edge->is_used = from->state != STEP_OUTSIDE && !from->lacks_summary &&
                     (from->state != STEP_ENDED || of->trigger->all || last.ended_ms > of->since_ms);
     if (!edge->is_used)
         return 0;
@@ -95,7 +95,8 @@ static bool is_sibling(const struct chain_run *run, const struct chain_run *othe
 {
     const struct attempts_key *key = &run->row->key;
     return run_kind_of_key(key) == RUN_EVENT && !ledger_root_begins_with(&run->result.root, 0, &key->cause) &&
-           run->result.end == UPSTREAM_RAN && run->result.root.pass.at_ms == other->result.root.pass.at_ms;
+           run->result.end == UPSTREAM_RAN && !upstream_is_cut_off(run->row->reason) &&
+           run->result.root.pass.at_ms == other->result.root.pass.at_ms;
 }
 
 // Keeps the latest `count` runs, and those of the same pass whose input has been removed since.

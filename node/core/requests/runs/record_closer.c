@@ -2,9 +2,10 @@
 // downstream jobs. For a run on every node, that is the summary (job/run_record.h).
 //
 // The first selected replica writes it once every task has ended, or once only offline nodes remain and their
-// catch-up window has closed. The outcome is the one that `katydid runs` shows. A late result may raise it,
-// and two summaries of one run trigger the same downstream run. The other replicas keep watching the run
-// until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
+// catch-up window has closed or the run is cancelled. The outcome is the one that `katydid runs` shows. A
+// late result may raise it, and two summaries of one run trigger the same downstream run. The other replicas
+// keep watching the run until they see its summary, in case they become the first or it takes
+// SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
 #include "crdt/hlc_stamp.h"

@@ -579,7 +579,7 @@ void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t r
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
     dropped_end_schedule(schedule, job);
     if (job->spec.has_dependencies && schedule->self->is_ready)
-        schedule->sources->completions.rewired_ms = schedule->self->wall_ms;
+        completions_note_rewired(schedule->sources);
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (removed >> i & 1)
             joins_end(schedule->sources, job, i, &skip);

@@ -6,6 +6,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/chain_graph.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/deliveries/delivery_doubt.h"
@@ -246,6 +247,16 @@ static bool may_repeat(const struct schedule *schedule, const struct job *job, c
            last < LIMIT_ATTEMPT_MAX;
 }
 
+// Returns true if the last attempt was lost so long ago that its chain run may have been cleaned up.
+static bool is_cleaned_up(const struct schedule *schedule, const struct job *job,
+                          const struct attempts_row *due)
+{
+    const struct attempt *ended = attempts_last_ended(due);
+    return ended && ended->status == LEDGER_LOST && ended->claimed_ms &&
+           schedule->self->wall_ms - ended->claimed_ms > chain_graph_patience_ms(schedule->jobs, job) &&
+           chain_graph_has_clean_up(schedule->sources, job);
+}
+
 // Returns why a time that was claimed ahead is not due after all, or NULL: its schedule no longer applied
 // when it came, or a run that its claimant did not know of has restarted its fixed delay.
 static const char *why_not_due(const struct job *job, const struct attempts_key *key)
@@ -271,7 +282,7 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
 {
     bool has_version = run_version_find(schedule->jobs, job, &plan->key, next_attempt(plan), NULL);
     bool is_too_late =
-        plan->is_beyond_limit ||
+        plan->is_beyond_limit || is_cleaned_up(schedule, job, due) ||
         (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
         start_time_is_expired(schedule->jobs, job, &plan->key);
     enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;

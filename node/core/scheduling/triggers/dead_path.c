@@ -9,7 +9,6 @@
 #include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
-#include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
@@ -225,27 +224,9 @@ void dead_path_on_result(struct schedule *schedule, struct job *job, const struc
 
 // --- a step whose nodes are all offline ---
 
-static bool may_give_up(struct schedule *schedule, const struct job *job)
-{
-    CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
-    if (!job->row || !job->ranking.records_skips || job->spec.is_per_node || job->spec.is_service ||
-        !suspension_may_settle(schedule, job) || outcomes_all_may_sleep(schedule->jobs, job))
-        return false;
-    chain_graph_add(&graph, job);
-    chain_graph_add_later(&graph, schedule->sources);
-    for (size_t i = 1; i < graph.count; i++) {
-        const struct definition *step = jobs_definition(schedule->jobs, graph.jobs[i]);
-        // One that is offline too follows the real outcome there.
-        for (size_t k = 0; !graph.jobs[i]->problem && k < step->trigger_count; k++)
-            if (upstream_is_step(&step->triggers[k]) && step->triggers[k].outcome != DEFINITION_OUTCOME_OK)
-                return true;
-    }
-    return false;
-}
-
 uint64_t dead_path_maintain(struct schedule *schedule, struct job *job)
 {
-    enum { RECHECK_MS = 5000, STOP_MS = 60 * 1000 };
+    enum { RECHECK_MS = 5000 };
     uint64_t next_ms = UINT64_MAX;
     for (size_t i = 0; job->ranking.records_skips && i < job->attempts.count; i++) {
         const struct attempts_row *run = &job->attempts.items[i];
@@ -254,14 +235,17 @@ uint64_t dead_path_maintain(struct schedule *schedule, struct job *job)
         if (!open || run_target_of(&key.target) != RUN_ANY_NODE ||
             !fleet_is_offline(schedule->fleet, &open->executor))
             continue;
-        if (!may_give_up(schedule, job))
+        if (!job->row || job->spec.is_per_node || !suspension_may_settle(schedule, job) ||
+            !chain_graph_has_clean_up(schedule->sources, job))
             break;
         next_ms = schedule->self->now_ms + RECHECK_MS;
         const bool is_cancelled = recovery_is_cancelled(schedule, job, run, attempts_first_claimed_ms(run));
-        const int64_t silent_ms =
-            (int64_t)MIN_OF(fleet_silent_ms(schedule->fleet, &open->executor), (uint64_t)INT32_MAX);
-        if (!is_cancelled &&
-            silent_ms - STOP_MS < definition_time_limit_ms(jobs_definition(schedule->jobs, job)))
+        // A worker does not know the clean-up, and would repeat the run on its return.
+        const bool is_overdue = !fleet_is_worker(schedule->fleet, &open->executor) &&
+                                !fleet_may_sleep(schedule->fleet, &open->executor) &&
+                                fleet_silent_ms(schedule->fleet, &open->executor) >=
+                                    (uint64_t)chain_graph_patience_ms(schedule->jobs, job);
+        if (!is_cancelled && !is_overdue)
             continue;
         const char *node = fleet_node_name(schedule->fleet, &open->executor);
         struct reason reason = is_cancelled ? reason_make(REASON_CANCELLED_BUT_CUT_OFF, open->number, node)

@@ -368,7 +368,7 @@ static void step_that_an_edit_cuts_off_is_no_success(void **state)
     sim_run(sim, SECONDS(10));
     assert_starts(sim, "111000");
     sim_run(sim, MINUTES(1));
-    assert_chain(sim, LEDGER_MISSED, "ooomoo");
+    assert_chain(sim, LEDGER_MISSED, "ooo-oo");
     assert_starts(sim, "111011");
     scenario_end(sim);
 }
@@ -411,9 +411,13 @@ static void removed_step_is_cleaned_up_after_all_else(void **state)
         unsigned spread;
         uint64_t at_ms;
         const char *letters, *starts;
-    } CASES[] = {{LEFT, 0, 1000, "oco-oo", "101011"},    {MERGE, 0, 1000, "ooocoo", "111011"},
-                 {MERGE, 0, 12000, "ooocoo", "111011"},  {RIGHT, 0, 12000, "oooooo", "111111"},
-                 {LEFT, 0x3f, 1000, "oco-oo", "404044"}, {MERGE, 0x3f, 12000, "ooocoo", "444044"}};
+    } CASES[] = {{LEFT, 0, 1000, "oco-oo", "101011"},
+                 {MERGE, 0, 1000, "ooocoo", "111011"},
+                 {MERGE, 0, 12000, "ooocoo", "111011"},
+                 {RIGHT, 0, 12000, "oooooo", "111111"},
+                 {RIGHT, 1 << RIGHT, 12000, "ooc-oo", "114011"},
+                 {LEFT, 0x3f, 1000, "oco-oo", "404044"},
+                 {MERGE, 0x3f, 12000, "ooocoo", "444044"}};
     for (size_t i = 0; i < COUNT_OF(CASES); i++) {
         struct sim *sim = begin(0, CASES[i].spread);
         go(sim, CASES[i].at_ms);
@@ -472,6 +476,9 @@ static void node_of_a_pinned_step_may_die_for_good(void **state)
         else
             sim_run(sim, MINUTES(2));
         assert_chain(sim, CASES[i].status, CASES[i].letters);
+        sim_node_start(sim->nodes[3]);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "merge"), 0);
         assert_int_equal(scenario_starts(sim, "start"), 1);
         scenario_end(sim);
     }
