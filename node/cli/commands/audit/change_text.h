@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_COMMANDS_AUDIT_CHANGE_TEXT_H
 #define NODE_CLI_COMMANDS_AUDIT_CHANGE_TEXT_H
 
-#include "node/cli/commands/audit/change_list.h"
+#include "node/cli/client/change_list.h"
 
 struct change_text {    // starts zeroed, except for the first member
     bool lists_tasks;   // a batch gets a diff, with the arguments of each task

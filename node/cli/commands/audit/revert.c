@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/client/change_list.h"
 #include "node/cli/commands.h"
-#include "node/cli/commands/audit/change_list.h"
 #include "node/cli/commands/jobs/apply.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/print.h"

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "node/cli/client/backup_inventory.h"
+#include "node/cli/client/change_list.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
-#include "node/cli/commands/audit/change_list.h"
 #include "node/cli/keys/backup_archive.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/keys/passphrase.h"

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "crdt/scope_match.h"
+#include "node/cli/client/change_list.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
-#include "node/cli/commands/audit/change_list.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/options/option.h"

@@ -1,8 +1,8 @@
 // change_list.h - reads the audit log (ledger/audit_entry.h) from the agent, and verifies its signatures.
 //
 // Functions that return int return a command_status and print errors to stderr.
-#ifndef NODE_CLI_COMMANDS_AUDIT_CHANGE_LIST_H
-#define NODE_CLI_COMMANDS_AUDIT_CHANGE_LIST_H
+#ifndef NODE_CLI_CLIENT_CHANGE_LIST_H
+#define NODE_CLI_CLIENT_CHANGE_LIST_H
 
 #include "node/cli/client/session.h"
 #include "node/cli/output/print.h"

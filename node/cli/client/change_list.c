@@ -1,4 +1,4 @@
-#include "node/cli/commands/audit/change_list.h"
+#include "node/cli/client/change_list.h"
 
 #include <stdlib.h>
 #include <string.h>
