@@ -218,6 +218,7 @@
         "worker {node} sent what a worker may not send ({kind}), and it was refused; if the device may be " \
         "compromised, run `katydid expel {node}`") \
     ROW(SHARE_USED_UP, OTHER, "{kind} {owner} has used up its share of {table}|; {remedy}") \
+    ROW(LOG_BACKLOG_FULL, OTHER, "runs of this key's jobs are being dropped, and may get no record") \
     ROW(FINDING_OLD_PEER, OTHER, "peer {node} has version 1.0, so it cannot give work to newer workers or hide other jobs from them; upgrade it") \
     ROW(FINDING_WORKER_THROTTLED, OTHER, \
         "worker {node} sends history faster than a worker may, so it arrives late; reduce the output of its " \

@@ -93,6 +93,26 @@ class Shares(fleet_case.FleetCase):
         node.run("key", "grant", "guest", "--triggers", "1000")
         fleet.wait_until(lambda: node.ended("lab/next", "ok"), 30, "the waiting run gets its tasks")
 
+    def test_disk_of_waiting_runs(self):
+        self.start("--store-size", "256K")  # 16 KiB hold about 35 rows
+        node = self.node
+        node.add("own", "--event", "lab/go", "--rate", "1", "--", "true")
+        self.apply(["event: lab/go, rate: 1"] * 8)
+        for _ in range(7):
+            node.run("emit", "lab/go")
+        self.expect("key guest", "the disk for waiting runs")
+        self.assertIn("waiting runs", node.run("emit", "lab/go", *self.guest, status=fleet.FAILED).stderr)
+        self.assertFalse(node.ended(None, "missed"))
+        for _ in range(7):
+            node.run("emit", "lab/go")
+        fleet.wait_until(lambda: node.ended(None, "missed"), 30, "the oldest runs make way")
+        self.assertNotIn("may get no record", node.log_text())
+        node.run("key", "grant", "guest", "--triggers", "1")  # too slow to record them all
+        fleet.wait_until(lambda: node.run("emit", "lab/go") and "may get no record" in node.log_text(), 60, "the ceiling is reached")
+        self.assertFalse(node.ended("own", "missed"))
+        node.run("rm", "lab/*")
+        self.assertNotIn("waiting runs", self.status())
+
     def test_wildcards(self):
         self.start()
         self.node.run("key", "grant", "guest", "--triggers", "20000")

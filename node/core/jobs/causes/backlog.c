@@ -2,6 +2,7 @@
 
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/finished_causes.h"
 #include "proto/base/sorted_array.h"
@@ -56,6 +57,19 @@ static struct backlog_lane *get_lane(struct job *job, const struct backlog_row *
     return lane;
 }
 
+static void set_aside(struct backlog_lane *lane, uint64_t count)
+{
+    lane->has_set_aside |= count > 0;
+    lane->aside.count += count;
+}
+
+// Call after the lane has counted the row.
+static void note_size(struct backlog_lane *lane, size_t size_bytes)
+{
+    const uint64_t count = lane->count + lane->tail_count + lane->aside.count;
+    lane->mean_bytes = (lane->mean_bytes * (count - 1) + (uint64_t)size_bytes * BACKLOG_MEAN_SCALE) / count;
+}
+
 static void free_backlog(struct backlogs *backlogs, struct job *job)
 {
     struct backlog *backlog = job->backlog;
@@ -75,6 +89,7 @@ void backlogs_deinit(struct backlogs *backlogs)
     for (size_t i = 0; i < backlogs->jobs->count; i++)
         if (backlogs->jobs->items[i]->backlog)
             free_backlog(backlogs, backlogs->jobs->items[i]);
+    share_deinit(&backlogs->shares);
 }
 
 bool backlog_is_responsible(const struct job *job)
@@ -104,6 +119,7 @@ static struct backlog_item *get_item(struct backlogs *backlogs, struct job *job,
     backlog_row_encode(job->name, row, &item->encoded);
     const char *name = backlog_row_decode(buffer_view(&item->encoded), &item->row);
     assert(name);
+    note_size(lane, item->encoded.size);
     return item;
 }
 
@@ -146,7 +162,7 @@ static bool may_be_on_disk_only(const struct self *self, const struct job *job, 
 
 void backlog_note_stored(struct backlogs *backlogs, struct job *job, struct backlog_row row)
 {
-    get_lane(job, &row)->has_set_aside = true;
+    set_aside(get_lane(job, &row), 1);
     job->backlog->needs_rewind = backlog_is_responsible(job);
     backlog_wake(backlogs, job, 0);
 }
@@ -163,6 +179,8 @@ void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row 
     assert(job->row && !row.key.due_ms && run_kind_of_key(&row.key) != RUN_CALENDAR);
     if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
         return;
+    if (backlog_share_refuses(backlogs, job, &row))
+        return;
     // A row that the pause skips gets its own lane, so that it does not wait behind those that the pause
     // holds
     if (job->spec.is_paused && !jobs_pause_holds(job, stamp_wall_ms(row.stamp)))
@@ -175,6 +193,7 @@ void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row 
         backlog_row_encode(job->name, &row, &encoded);
         write_row(backlogs, EFFECT_WRITE_BACKLOG, &encoded);
         backlog_note_stored(backlogs, job, row);
+        note_size(get_lane(job, &row), encoded.size);
     } else {
         get_item(backlogs, job, &row);
     }
@@ -188,7 +207,7 @@ void backlog_remove(struct backlogs *backlogs, struct backlog_lane *lane, size_t
     if (exit == BACKLOG_SET_ASIDE && item->row.proof.size)
         store(backlogs, item);
     if (exit == BACKLOG_SET_ASIDE)
-        lane->has_set_aside |= item->is_stored;
+        set_aside(lane, item->is_stored);
     if (exit == BACKLOG_DROPPED && item->is_stored)
         write_row(backlogs, EFFECT_WRITE_BACKLOG_DROP, &item->encoded);
     buffer_deinit(&item->encoded);
@@ -253,8 +272,10 @@ void backlog_load(struct backlogs *backlogs, struct bytes encoded)
     struct backlog_row row;
     const char *name = backlog_row_decode(encoded, &row);
     struct job *job = name ? jobs_find(backlogs->jobs, name) : NULL;
-    if (job && job->row && job->incarnation == row.incarnation)
-        get_lane(job, &row)->has_set_aside = true;
+    if (job && job->row && job->incarnation == row.incarnation) {
+        set_aside(get_lane(job, &row), 1);
+        note_size(get_lane(job, &row), encoded.size);
+    }
 }
 
 // --- whole lanes ---
@@ -268,13 +289,13 @@ void backlog_drop_lane(struct backlogs *backlogs, const struct job *job, struct 
     backlog_row_encode(job->name, &lane->edge, &edge);
     if (lane->edge.kind != BACKLOG_DELIVERY)
         write_row(backlogs, EFFECT_WRITE_BACKLOG_DROP_LANE, &edge);
-    lane->tail_count = 0;
+    lane->tail_count = lane->aside.count = 0;
     lane->has_set_aside = false;
 }
 
 void backlog_set_tail_aside(struct backlog_lane *lane)
 {
-    lane->has_set_aside |= lane->tail_count > 0;
+    set_aside(lane, lane->tail_count);
     lane->tail_count = 0;
 }
 
@@ -298,6 +319,7 @@ void backlog_rewind_lane(struct backlogs *backlogs, struct job *job, struct back
     lane->edge.stamp = 0;
     lane->tail_count = MAX_OF(lane->tail_count, UINT64_C(1));
     lane->has_set_aside = false;
+    lane->aside.count = 0;
     lane->is_rewound = true;
     start_read(backlogs, job, lane);
 }
@@ -349,11 +371,13 @@ void backlog_flush(struct backlogs *backlogs, struct job *job)
         if (lane->query)
             continue;
         flush_lane(backlogs, job, lane);
+        backlog_share_recount(backlogs, job, lane);
         if (lane->count || lane->tail_count || lane->has_set_aside)
             continue;
         free(lane->head);
         SORTED_REMOVE(backlog->lanes, backlog->lane_count, i);
     }
+    backlog_share_charge(backlogs, job);
     if (!backlog->lane_count)
         free_backlog(backlogs, job);
 }

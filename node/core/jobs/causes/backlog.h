@@ -14,6 +14,7 @@
 #ifndef NODE_CORE_JOBS_CAUSES_BACKLOG_H
 #define NODE_CORE_JOBS_CAUSES_BACKLOG_H
 
+#include "crdt/fair_share.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/ledger/backlog_row.h"
 #include "proto/reason/reason.h"
@@ -24,6 +25,7 @@ struct jobs;
 enum {
     BACKLOG_HEAD_COUNT = BOUND(64, 2), // rows of a lane that stay in memory
     BACKLOG_STORE_MS = 2000,
+    BACKLOG_MEAN_SCALE = 1 << 16,
 };
 
 struct backlog_item {
@@ -51,6 +53,11 @@ struct backlog_lane {
         uint64_t epoch;    // number of the last owner that was offered the rows, or 0
         int64_t next_ms;   // Unix time at which a row that was set aside must have its record, or 0
     } review;
+    uint64_t mean_bytes;            // moving average of the encoded rows, times BACKLOG_MEAN_SCALE
+    struct {                        // the stored rows that were set aside, for backlog_share.h
+        uint64_t count;             // an estimate
+        uint64_t query, recount_ms; // the last count, and the monotonic time of the next
+    } aside;
 };
 
 struct backlog { // of one job; exists only while the job has a lane
@@ -58,13 +65,16 @@ struct backlog { // of one job; exists only while the job has a lane
     struct timeout timer;
     struct backlog_lane *lanes; // owned
     size_t lane_count, lane_capacity;
-    bool needs_rewind; // rows have gone straight to the disk
+    bool needs_rewind;           // rows have gone straight to the disk
+    struct share_account charge; // its part of `shares`
 };
 
 struct backlogs {
     struct jobs *jobs;
     timer_callback *admit; // examines the backlog whose timer has expired
     void *context;
+    struct share_accounts shares; // see backlog_share.h
+    uint64_t report_ms;           // monotonic time from which a refused row is reported again
 };
 
 void backlogs_deinit(struct backlogs *backlogs); // call before the jobs are freed

@@ -16,6 +16,7 @@
 #include "node/core/fleet/transport/discovery.h"
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/job/jobs.h"
@@ -25,6 +26,7 @@
 #include "node/core/requests/api/api.h"
 #include "node/core/requests/api/job_problems.h"
 #include "node/core/requests/ingest/ingest.h"
+#include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/core/scheduling/triggers/interval_fill_in.h"
 #include "proto/base/address.h"
@@ -407,7 +409,11 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
 {
     const struct table_shares *jobs = &api->self->table.shares;
     const struct share_accounts *nodes = &api->self->directory.shares;
+    const struct backlogs *backlogs = &api->ingest->schedule->backlogs;
     const struct share_table *table;
+    for (size_t i = 0; i < backlogs->shares.count; i++)
+        if (backlog_share_reaches(backlogs, &backlogs->shares.items[i].owner.id, BACKLOG_SHARE_USED_UP))
+            report_key(api, &SHARE_BACKLOG, &backlogs->shares.items[i].owner.id, found);
     for (size_t i = 0; i < jobs->live.count; i++)
         if ((table = table_shares_find_used_up(jobs, &api->self->authority, &jobs->live.items[i].owner.id)))
             report_key(api, table, &jobs->live.items[i].owner.id, found);

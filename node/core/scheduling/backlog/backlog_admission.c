@@ -3,6 +3,7 @@
 #include "node/core/event.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/run_cause.h"
@@ -119,6 +120,17 @@ static struct decision expire(const struct pass *pass, const struct backlog_row 
     if (job->suspension)
         return close_row(pass, row, job->suspension->status, job->suspension->reason);
     return close_row(pass, row, LEDGER_MISSED, row->expired);
+}
+
+static struct decision wait_or_shed(const struct pass *pass, const struct backlog_row *row,
+                                    enum reason_code wait)
+{
+    const struct self *self = pass->schedule->self;
+    if (!schedule_can_claim(pass->schedule, pass->job) ||
+        !backlog_share_sheds(&pass->schedule->backlogs, pass->job, pass->lane))
+        return waits(wait);
+    return close_row(pass, row, LEDGER_MISSED,
+                     share_explain_key(&SHARE_BACKLOG, &self->authority, &pass->job->spec.signer).packed);
 }
 
 // The run and its downstream jobs must not wait for a drained node, so the task gets a provisional record at
@@ -399,7 +411,7 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
                    ? expire(pass, row, wait)
                    : close_row(pass, row, LEDGER_MISSED, admission_explain_turn(definition).packed);
     if (wait)
-        return waits(wait);
+        return wait_or_shed(pass, row, wait);
     if (jobs_drain_holds(job)) // the due times of a backfill are held as claims
         return is_backfill(pass, row) ? claim(pass, row) : defer_row(pass, row);
     if (job->suspension) // paused, by an operator or by the circuit breaker

@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/custom_events.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
@@ -153,6 +154,11 @@ int event_trigger_add(struct schedule *schedule, const struct envelope *envelope
     if (origin == INGEST_CLIENT &&
         table_shares_must_wait(&self->table.shares, &self->authority, &envelope->signer)) {
         result->text = SHARE_PACE.refusal;
+        return INGEST_REFUSED;
+    }
+    if (origin == INGEST_CLIENT &&
+        backlog_share_reaches(&schedule->backlogs, &envelope->signer, BACKLOG_SHARE_USED_UP)) {
+        result->text = SHARE_BACKLOG.refusal;
         return INGEST_REFUSED;
     }
     const int outcome = custom_events_add(schedule->sources, envelope->raw, origin, result);

@@ -1,0 +1,106 @@
+#include "node/core/jobs/causes/backlog_share.h"
+
+#include "crdt/fair_share.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
+#include "node/core/fleet/state/disk_read.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/event_log.h"
+#include "node/core/jobs/job/jobs.h"
+
+enum {
+    ROW_OVERHEAD_BYTES = 320, // the other columns and the three indexes
+    RECOUNT_MS = 10 * 1000,
+    REPORT_MS = 60 * 1000,
+};
+
+static bool counts(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
+{
+    const struct scope *scope = permission_find_scope(&backlogs->jobs->self->authority, &job->spec.signer);
+    return scope && scope_trigger_limit(scope) &&
+           (row->kind == BACKLOG_EVENT || row->kind == BACKLOG_MEMBER || row->kind == BACKLOG_UPSTREAM);
+}
+
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key,
+                           enum backlog_share_level level)
+{
+    const uint64_t part_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16;
+    return share_is_used_up(&backlogs->shares, key, (struct share_amount){.bytes = part_bytes * level});
+}
+
+void backlog_share_charge(struct backlogs *backlogs, struct job *job)
+{
+    struct share_account *charge = &job->backlog->charge;
+    if (charge->used.bytes)
+        share_release(&backlogs->shares, &charge->owner.id, charge->used);
+    *charge = (struct share_account){.owner = {job->spec.signer, SHARE_RESTRICTED}};
+    for (size_t i = 0; i < job->backlog->lane_count; i++) {
+        const struct backlog_lane *lane = &job->backlog->lanes[i];
+        if (counts(backlogs, job, &lane->edge))
+            charge->used.bytes += (lane->count + lane->tail_count + lane->aside.count) *
+                                  (lane->mean_bytes / BACKLOG_MEAN_SCALE + ROW_OVERHEAD_BYTES);
+    }
+    if (charge->used.bytes)
+        share_charge(&backlogs->shares, &charge->owner, charge->used);
+}
+
+bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, const struct backlog_lane *lane)
+{
+    if (lane->count + lane->tail_count < 2 || !counts(backlogs, job, &lane->edge))
+        return false;
+    backlog_share_charge(backlogs, job);
+    return backlog_share_reaches(backlogs, &job->spec.signer, BACKLOG_SHARE_EXCEEDED);
+}
+
+bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row)
+{
+    struct self *self = backlogs->jobs->self;
+    if (!counts(backlogs, job, row))
+        return false;
+    if (job->backlog)
+        backlog_share_charge(backlogs, job);
+    if (!backlog_share_reaches(backlogs, &job->spec.signer, BACKLOG_SHARE_CEILING))
+        return false;
+    if (self->now_ms >= backlogs->report_ms) {
+        struct reason reason = reason_make(REASON_LOG_BACKLOG_FULL);
+        reason_append(&reason, share_explain_key(&SHARE_BACKLOG, &self->authority, &job->spec.signer).packed);
+        event_log_announce(self, EFFECT_WARNING, job, NULL, reason.packed);
+        backlogs->report_ms = self->now_ms + REPORT_MS;
+    }
+    return true;
+}
+
+static void on_count(const struct disk_read *read, const struct event_row *stored)
+{
+    struct backlogs *backlogs = read->context;
+    struct job *job = backlogs->jobs->by_index[read->job_index];
+    const uint64_t count = reader_u64(&(struct reader){.rest = stored->is.list});
+    for (size_t i = 0; job && job->backlog && i < job->backlog->lane_count; i++) {
+        struct backlog_lane *lane = &job->backlog->lanes[i];
+        if (lane->aside.query != read->id || !lane->has_set_aside)
+            continue;
+        lane->aside.count = count - MIN_OF(count, lane->count + lane->tail_count);
+        backlog_share_charge(backlogs, job);
+    }
+}
+
+void backlog_share_recount(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
+{
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    struct self *self = backlogs->jobs->self;
+    if (!lane->aside.count || !counts(backlogs, job, &lane->edge))
+        return;
+    backlog_wake(backlogs, job, RECOUNT_MS);
+    if (self->now_ms < lane->aside.recount_ms)
+        return;
+    struct backlog_row start = lane->edge;
+    start.stamp = 0;
+    backlog_row_encode(job->name, &start, &encoded);
+    const struct effect_query query = {
+        .kind = EFFECT_QUERY_BACKLOG, .job = job->name, .ids = buffer_view(&encoded)};
+    lane->aside.recount_ms = self->now_ms + RECOUNT_MS;
+    lane->aside.query =
+        disk_read_start(self, &query,
+                        (struct disk_read){on_count, .context = backlogs, .job_index = job->index,
+                                           .on_failure = DISK_READ_END});
+}

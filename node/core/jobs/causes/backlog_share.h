@@ -1,0 +1,27 @@
+// backlog_share.h - the disk space that the waiting runs of a key with limits take (crdt/fair_share.h).
+//
+// One event, member change or upstream result makes a row for each job that listens, so the shares of the
+// causes do not bound the rows. Rows of the other kinds are bounded where they arise, and do not count.
+#ifndef NODE_CORE_JOBS_CAUSES_BACKLOG_SHARE_H
+#define NODE_CORE_JOBS_CAUSES_BACKLOG_SHARE_H
+
+#include "node/core/jobs/causes/backlog.h"
+
+enum backlog_share_level {      // the value is the key's budget, in sixteenths of `--store-size`
+    BACKLOG_SHARE_USED_UP = 1,  // its `emit` is refused, and `status` names it
+    BACKLOG_SHARE_EXCEEDED = 2, // its oldest runs are recorded as missed, at its pace
+    BACKLOG_SHARE_CEILING = 4,  // further rows are refused, which the event log reports
+};
+
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key,
+                           enum backlog_share_level level);
+// Returns true if the lane's first row must make way. Its last one never does.
+bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, const struct backlog_lane *lane);
+// Returns true, and reports it, if the row must not be added.
+bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row);
+// Charges the job's present rows to its key, in place of the earlier ones. The job must have a backlog.
+void backlog_share_charge(struct backlogs *backlogs, struct job *job);
+// Has the store count the rows that were set aside, if that is due. It deletes them without notice.
+void backlog_share_recount(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane);
+
+#endif
