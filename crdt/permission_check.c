@@ -40,6 +40,7 @@ struct permission_request permission_for_definition(const struct definition *def
                                        .priority = definition_priority(definition),
                                        .needs_unrestricted = definition->is_upgrade,
                                        .stamp = definition->stamp,
+                                       .incarnation = definition->incarnation,
                                        .authority_number = definition->authority_number};
 }
 
@@ -48,6 +49,7 @@ struct permission_request permission_for_secret(const struct secret *secret)
     return (struct permission_request){.action = SCOPE_DEFINE,
                                        .namespace_name = secret->namespace_name,
                                        .stamp = secret->stamp,
+                                       .incarnation = secret->incarnation,
                                        .authority_number = secret->authority_number};
 }
 
@@ -64,6 +66,7 @@ struct permission_request permission_for_removal(const struct removal *removal)
     return (struct permission_request){.action = SCOPE_DEFINE,
                                        .namespace_name = removal->namespace_name,
                                        .stamp = removal->stamp,
+                                       .incarnation = removal->incarnation,
                                        .authority_number = removal->authority_number};
 }
 
@@ -104,7 +107,10 @@ enum permission permission_check(const struct authority_log *log, const struct n
         is_withdrawn(operator_, request))
         return PERMISSION_OUT_OF_SCOPE;
     if (operator_->is_revoked)
-        return permission_is_void(log, signer, request->record) ? PERMISSION_VOID : PERMISSION_REVOKED;
+        return permission_is_void(log, signer, request->record) ||
+                       permission_voids_incarnation(log, signer, request->incarnation)
+                   ? PERMISSION_VOID
+                   : PERMISSION_REVOKED;
     const struct authority_log_grant *now = &operator_->grants[operator_->grant_count - 1];
     return grant_covers(now, request) ? PERMISSION_GRANTED : PERMISSION_NARROWED;
 }
@@ -114,6 +120,13 @@ bool permission_is_void(const struct authority_log *log, const struct node_id *s
 {
     const struct authority_log_revocation *revocation = authority_log_find_revocation(log, signer);
     return revocation && !(record && authority_log_keeps(&revocation->kept, record));
+}
+
+bool permission_voids_incarnation(const struct authority_log *log, const struct node_id *signer,
+                                  uint64_t incarnation)
+{
+    const struct authority_log_revocation *revocation = authority_log_find_revocation(log, signer);
+    return revocation && incarnation > PERMISSION_COUNTED_INCARNATION_MAX && incarnation > revocation->stamp;
 }
 
 bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)

@@ -38,8 +38,12 @@ struct permission_request {
     uint32_t priority;           // priority of the job being defined, otherwise 0
     bool needs_unrestricted;     // only a key without any restriction will do
     uint64_t stamp;              // the record's stamp, or 0 to skip the expiry check
+    uint64_t incarnation;        // of a definition, secret or deletion, otherwise 0
     uint64_t authority_number;
 };
+
+// No name reaches a higher incarnation by being removed and added.
+#define PERMISSION_COUNTED_INCARNATION_MAX UINT32_MAX
 
 struct definition;
 struct pause;
@@ -74,6 +78,11 @@ bool permission_may_repeat(const struct authority_log *log, const struct node_id
 // `record` as still valid.
 bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
                         const struct hash *record);
+// Returns true if the signer is revoked, and `incarnation` was crafted (crdt/table_record.h) at that time.
+// Such a record is void even if it is listed, because the list comes from an agent and the name would be lost
+// for good.
+bool permission_voids_incarnation(const struct authority_log *log, const struct node_id *signer,
+                                  uint64_t incarnation);
 // Returns true if the signer's key has expired at `wall_ms`. Expiry is checked, for example, when a client
 // submits a record and before the runner starts a job. Merging records from fleet members never checks it.
 bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);

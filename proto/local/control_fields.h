@@ -78,7 +78,6 @@
     FIELD(290, BOOL, folds_last, NULL) /* CONTROL_JOB(S): look up each per-node job's last run as a whole */ \
     FIELD(280, BOOL, owner_only, NULL) /* CONTROL_JOB: ask no other node; the health may then be too good */ \
     FIELD(60, BOOL, without_jobs, NULL) /* CONTROL_METRICS; CONTROL_STATUS: no job counts or problems */ \
-    FIELD(1260, BOOL, crafted_only, NULL) /* CONTROL_SIGNED: the whole records that use up a name */ \
     FIELD(465, BOOL, with_spent, NULL) /* CONTROL_INVITES: all without a final revocation, even used ones */ \
     FIELD(800, RANGE, action, NULL, enum control_content_action, 0, CONTROL_CONTENT_READ) \
     FIELD(801, CONTENT, content, NULL, 802) \

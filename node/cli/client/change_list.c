@@ -69,19 +69,22 @@ static int add(struct change_list *list, const struct control_reply *reply, stru
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     const struct authority_log *log = &list->session->trust.log;
-    struct change *change = arena_alloc(&list->arena, 1, sizeof *change);
-    struct audit_entry *entry = &change->entry;
+    struct change read = {0};
     const bool has_time = reply->kind == CONTROL_REPLY_LOG;
-    if (!audit_entry_read(has_time ? reply->is.log.data : reply->is.record, &scratch, entry))
+    if (!audit_entry_read(has_time ? reply->is.log.data : reply->is.record, &scratch, &read.entry))
         return print_failure("the history has a record that this version cannot read; upgrade katydid");
+    if (list->is_by_arrival) // an agent of 1.1.0 sends no time
+        read.arrived_ms = has_time ? reply->is.log.at_ms : stamp_wall_ms(read.entry.stamp);
+    *ret_place = place_of(&read);
+    if (list->is_wanted && !list->is_wanted(list->context, &read))
+        return COMMAND_DONE;
+    struct change *change = memcpy(arena_alloc(&list->arena, 1, sizeof read), &read, sizeof read);
+    struct audit_entry *entry = &change->entry;
     const struct bytes raw = entry->envelope.raw;
     (void)!envelope_parse(
         bytes_of(memcpy(arena_alloc(&list->arena, 1, raw.size), raw.data, raw.size), raw.size),
         &entry->envelope);
     const struct public_key *key = authority_log_find_key(log, &entry->envelope.signer);
-    if (list->is_by_arrival) // an agent of 1.1.0 sends no time
-        change->arrived_ms = has_time ? reply->is.log.at_ms : stamp_wall_ms(entry->stamp);
-    *ret_place = place_of(change);
     // A flood of void entries can have pushed the signer's grant out of the log.
     change->is_verified = key && audit_entry_is_signed(entry, &log->fleet, key, &change->id);
     if (key && !change->is_verified && !audit_entry_is_redacted(entry))

@@ -16,11 +16,14 @@ struct change {
     const struct change *start; // of one-off work: the run request that shares its row, or NULL
 };
 
-struct change_list { // set the first four members, and zero the rest
+struct change_list { // set the members before `items`, and zero the rest
     struct session *session;
-    const char *subject;   // a job, or "" for everything
-    bool is_by_arrival;    // instead of by the time that the signer claims
-    bool is_search;        // pages start with one entry and double, as the reader may stop early
+    const char *subject; // a job, or "" for everything
+    bool is_by_arrival;  // instead of by the time that the signer claims
+    bool is_search;      // pages start with one entry and double, as the reader may stop early
+    // Selects the entries, before they are verified; NULL takes all
+    bool (*is_wanted)(void *context, const struct change *change);
+    void *context;
     struct change **items; // newest first
     size_t count, capacity;
     struct audit_key cursor; // the agent has sent all from this one on; zero at first

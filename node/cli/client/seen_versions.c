@@ -171,10 +171,15 @@ void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark)
         raise_mark(seen, key, mark, 0);
 }
 
+void seen_raise_number(struct seen_versions *seen, uint64_t key, uint64_t mark)
+{
+    raise_mark(seen, key, mark, SERIAL_FLAG);
+}
+
 void seen_add_node(struct seen_versions *seen, const struct node_id *node, const struct node_id *signer,
                    uint64_t serial, bool is_expelled)
 {
-    raise_mark(seen, seen_key_of_node(SEEN_NODE, node, signer), serial, SERIAL_FLAG);
+    seen_raise_number(seen, seen_key_of_node(SEEN_NODE, node, signer), serial);
     if (is_expelled)
         seen_raise(seen, seen_key_of_node(SEEN_EXPULSION, node, signer), 1);
 }

@@ -29,6 +29,9 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_PINNED_RUN = 13, // a manual run that names its nodes, other than a retry
     SEEN_OWN_ENTRY = 14,  // by an authority entry that the user has signed; the mark is 1
     SEEN_WAIVED = 15,     // by the key of a SEEN_OWN_JOB or _SECRET, the mark that the user has declared lost
+    // By such a key and an incarnation, the highest version and the latest stamp that the user has signed
+    SEEN_OWN_VERSION = 16,
+    SEEN_OWN_STAMP = 17,
 };
 
 struct seen_versions;
@@ -51,6 +54,8 @@ uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const
 uint64_t seen_get(const struct seen_versions *seen, uint64_t key);
 // Raises a mark. Ignores a stamp from the future, which no later change could reach.
 void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark);
+// The same for a mark that is no stamp, and at most INT64_MAX.
+void seen_raise_number(struct seen_versions *seen, uint64_t key, uint64_t mark);
 // Raises the marks for a verified node record. `serial` is at most INT64_MAX.
 void seen_add_node(struct seen_versions *seen, const struct node_id *node, const struct node_id *signer,
                    uint64_t serial, bool is_expelled);

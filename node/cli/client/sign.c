@@ -242,13 +242,61 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
     return require_labels(job, &scope->labels, arena, &definition->where);
 }
 
+static uint64_t key_of_waiver(uint64_t key)
+{
+    return seen_key(SEEN_WAIVED, "", print_format("%llu", (unsigned long long)key).text);
+}
+
+static uint64_t key_in_incarnation(enum seen_kind kind, uint64_t key, uint64_t incarnation)
+{
+    return seen_key(kind, "",
+                    print_format("%llu %llu", (unsigned long long)key, (unsigned long long)incarnation).text);
+}
+
+static bool is_dry_run(const struct signer *signer)
+{
+    return signer->line && command_line_has(signer->line, "dry-run");
+}
+
+bool sign_has_later_add(const struct signer *signer, const struct definition *present)
+{
+    const struct seen_versions *seen = signer->trust->seen;
+    const uint64_t key = seen_key(SEEN_OWN_JOB, present->namespace_name, present->name);
+    return seen_get(seen, key) > MAX_OF(present->incarnation + 1, seen_get(seen, key_of_waiver(key)));
+}
+
+bool sign_has_higher_version(const struct signer *signer, const struct definition *present)
+{
+    const uint64_t key = seen_key(SEEN_OWN_JOB, present->namespace_name, present->name);
+    return sign_has_later_add(signer, present) ||
+           seen_get(signer->trust->seen, key_in_incarnation(SEEN_OWN_VERSION, key, present->incarnation)) >
+               present->version;
+}
+
+// Returns and remembers the lowest version from `version` on that outranks all that the user has signed. A
+// later stamp wins a tie. The agent refuses a tie with its own version, so it still detects concurrent edits.
+static uint64_t outrank_own(const struct signer *signer, uint64_t key, uint64_t incarnation, uint64_t version,
+                            uint64_t stamp)
+{
+    struct seen_versions *seen = signer->trust->seen;
+    const uint64_t of_version = key_in_incarnation(SEEN_OWN_VERSION, key, incarnation),
+                   of_stamp = key_in_incarnation(SEEN_OWN_STAMP, key, incarnation);
+    const uint64_t needed = seen_get(seen, of_version) + (stamp <= seen_get(seen, of_stamp));
+    version = MAX_OF(version, MIN_OF(needed, (uint64_t)INT64_MAX - 1));
+    if (!is_dry_run(signer)) {
+        seen_raise_number(seen, of_version, version);
+        seen_raise(seen, of_stamp, stamp);
+    }
+    return version;
+}
+
 // Refuses a version that a later incarnation, which the user has signed, would replace if a host submitted
 // it. Never asks, because `key revoke --adopt` must not wait.
 static int check_withheld(const struct signer *signer, uint64_t key, const char *name, const char *remover)
 {
     struct seen_versions *seen = signer->trust->seen;
     const uint64_t own = seen_get(seen, key);
-    const uint64_t waiver = seen_key(SEEN_WAIVED, "", print_format("%llu", (unsigned long long)key).text);
+    const uint64_t waiver = key_of_waiver(key);
     struct gate_origin origin = {0};
     bytes_store(key + own, origin.id.hash.b, sizeof key);
     print_notice(
@@ -283,7 +331,7 @@ static int pass_incarnation(const struct signer *signer, enum seen_kind kind, co
     else if (own > *incarnation + 1) // a failed `rm` alone hides no other content
         RETURN_IF_ERROR(
             check_withheld(signer, key, name_short_job(full), kind == SEEN_OWN_JOB ? "rm" : "secret rm"));
-    if (!transient_is_job(name) && !(signer->line && command_line_has(signer->line, "dry-run")))
+    if (!transient_is_job(name) && !is_dry_run(signer))
         seen_raise(signer->trust->seen, key, *incarnation);
     return COMMAND_DONE;
 }
@@ -328,6 +376,8 @@ int sign_secret(const struct signer *signer, struct secret *secret, struct buffe
     struct buffer body = {0};
     RETURN_IF_ERROR(pass_incarnation(signer, SEEN_OWN_SECRET, secret->namespace_name, secret->name,
                                      &secret->incarnation));
+    secret->version = outrank_own(signer, seen_key(SEEN_OWN_SECRET, secret->namespace_name, secret->name),
+                                  secret->incarnation, secret->version, secret->stamp);
     secret->authority_number = signer->authority_number;
     secret_encode(secret, &body);
     sign_body(signer, ENVELOPE_SECRET, body, out);
@@ -411,6 +461,10 @@ static int draft_definition(const struct signer *signer, struct definition *defi
         RETURN_IF_ERROR(check_adopted_files(signer, definition, &source));
     }
     RETURN_IF_ERROR(gate_pass_job(signer->line, &source, definition));
+    if (!transient_is_job(definition->name))
+        definition->version =
+            outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),
+                        definition->incarnation, definition->version, definition->stamp);
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
     return COMMAND_DONE;

@@ -64,6 +64,12 @@ int sign_definition(const struct signer *signer, struct definition *definition,
                     const struct gate_origin *origin, struct buffer *out,
                     struct record_id *ret_id) WARN_UNUSED;
 
+// Returns true if the user has signed a higher version than `present`, the agent's. A host could still submit
+// that, so even an unchanged job must be signed. Signing raises the version of a job or secret accordingly.
+bool sign_has_higher_version(const struct signer *signer, const struct definition *present);
+// Returns true if the user has removed and added the job since `present`, and has not declared that lost.
+bool sign_has_later_add(const struct signer *signer, const struct definition *present);
+
 // These return a command_status too, because no definition, secret or deletion may follow a crafted
 // incarnation (crdt/table_record.h).
 int sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out) WARN_UNUSED;

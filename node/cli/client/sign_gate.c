@@ -69,7 +69,7 @@ bool gate_is_accepted(const struct command_line *line, const struct gate_origin 
     return origin->is_named;
 }
 
-bool gate_confirm(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
+static bool confirm(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
 {
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
     if (!gate_warn(origin) && !origin->is_adopted)
@@ -86,7 +86,7 @@ bool gate_confirm(const struct command_line *line, const struct gate_origin *ori
 
 int gate_pass(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
 {
-    if (gate_confirm(line, origin, content))
+    if (confirm(line, origin, content))
         return COMMAND_DONE;
     return print_failure(
         "%s was not signed again; if it is what you want, pass --accept %s on the command line",

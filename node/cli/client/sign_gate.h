@@ -43,8 +43,6 @@ bool gate_warn(const struct gate_origin *origin);
 // and returns COMMAND_FAILED. `content` is lines of text, which are escaped and shown if there is a doubt.
 int gate_pass(const struct command_line *line, const struct gate_origin *origin,
               struct bytes content) WARN_UNUSED;
-// The same without the error, for a command that cannot be repeated. Returns true if it may sign.
-bool gate_confirm(const struct command_line *line, const struct gate_origin *origin, struct bytes content);
 // Like gate_pass(), with the job that would be signed as the content.
 int gate_pass_job(const struct command_line *line, const struct gate_origin *origin,
                   const struct definition *definition) WARN_UNUSED;

@@ -209,7 +209,7 @@ static bool has_limits(const struct authority_log_operator *operator_)
     return grant->not_after_ms || !scope_is_unrestricted(&grant->scope);
 }
 
-static bool is_void(const struct invalidation *change, const struct rollback_signed *by)
+static bool is_void(const struct invalidation *change, const struct rollback_signed *by, uint64_t incarnation)
 {
     const struct authority_log_operator *narrowed = change->narrowed;
     if (narrowed && node_id_equal(&narrowed->id, &by->signer))
@@ -218,7 +218,8 @@ static bool is_void(const struct invalidation *change, const struct rollback_sig
     if (change->is_rewind && signer && has_limits(signer))
         return true;
     return authority_log_has_voided(change->log, &by->signer) ||
-           permission_is_void(change->log, &by->signer, &by->id);
+           permission_is_void(change->log, &by->signer, &by->id) ||
+           permission_voids_incarnation(change->log, &by->signer, incarnation);
 }
 
 struct drop_filter { // Selects the pauses and resumes to remove. A field that is zero selects nothing.
@@ -231,7 +232,7 @@ static bool is_dropped(const struct drop_filter *filter, uint64_t incarnation, c
                        const struct rollback_signed *by)
 {
     return incarnation < filter->before_incarnation || (filter->pause && hash_equal(pause, filter->pause)) ||
-           (filter->change && is_void(filter->change, by));
+           (filter->change && is_void(filter->change, by, 0));
 }
 
 // Removes the pauses and resumes that match the filter. Returns true if any were removed.
@@ -629,11 +630,12 @@ static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
                     const struct invalidation *change)
 {
     bool changed = drop(entry, (struct drop_filter){.change = change});
-    if (entry->definition.incarnation && is_void(change, &entry->definition.by)) {
+    if (entry->definition.incarnation &&
+        is_void(change, &entry->definition.by, entry->definition.incarnation)) {
         set_definition(guard, entry, &(struct rollback_definition){0});
         changed = true;
     }
-    if (entry->deleted.incarnation && is_void(change, &entry->deleted.by)) {
+    if (entry->deleted.incarnation && is_void(change, &entry->deleted.by, entry->deleted.incarnation)) {
         // The key that signed the job's deletion was revoked, so undo the deletion. Jobs of this name that
         // are older than the current definition still count as deleted.
         uint64_t before = entry->definition.incarnation ? entry->definition.incarnation - 1 : 0;
@@ -641,7 +643,7 @@ static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
         changed = true;
     }
     for (size_t i = entry->fallback_count; i-- > 0;)
-        if (is_void(change, &entry->fallbacks[i].by)) {
+        if (is_void(change, &entry->fallbacks[i].by, entry->fallbacks[i].incarnation)) {
             entry->fallbacks[i] = entry->fallbacks[--entry->fallback_count];
             changed = true;
         }

@@ -1,4 +1,5 @@
 # test_audit_log.py - `history` and `revert`, and how peers keep the records behind them.
+import os
 import pathlib
 import re
 import subprocess
@@ -252,7 +253,7 @@ class History(fleet_case.FleetCase):
         one.run("set", "job", "--note", "winner")
         one.stop()
         two.start()
-        two.run("set", "job", "--note", "loser", "--accept", "all")
+        two.run("set", "job", "--note", "loser", "--keys", self.fleet.path("other"), "--operator", os.path.join(self.fleet.keys, "operator.key"))
         one.start()
         fleet.wait_until(lambda: "winner" in two.run("export").stdout, 60, "the edits have merged")
         self.assertLess(changes(two, "job")[0]["at"], max(change["at"] for change in changes(two, "job")))  # listed by arrival

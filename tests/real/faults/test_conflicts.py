@@ -60,7 +60,7 @@ class Race(three_nodes.ThreeNodeCase):
             self.fleet.network.heal(node.index, alone.index)
 
     def edit(self, node, name, word):
-        node.run("apply", "-", stdin=EDITED.format(name=name, word=word))
+        node.run("apply", "-", "--accept", "all", stdin=EDITED.format(name=name, word=word))
 
     def is_paused(self, node, name):
         return {job["name"]: job["paused"] for job in node.ask("jobs")}[name]

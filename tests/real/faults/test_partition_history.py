@@ -119,7 +119,7 @@ class Partitions(PartitionCase):
         fleet.wait_until(lambda: "cleo" not in alive(node), 60, "the partition is detected")
         node.run("rm", "job")
         edited = "katydid: 1\njobs:\n  job: {every: 2h, run: ['true']}\n"
-        isolated.run("apply", "-", *fleet.USER, stdin=edited)
+        isolated.run("apply", "-", "--accept", "all", *fleet.USER, stdin=edited)
         self.heal(isolated)
         self.wait_together()
         self.wait_equal(30)

@@ -258,13 +258,70 @@ class Gate(fleet_case.FleetCase):
                     node.add(name, "--", "true")
 
         self.hide(sign)
-        self.assertIn("lacks your last `add`", node.run("pause", "job").stderr)
+        self.assertIn("lacks your last `add`", node.run("pause", "job", status=fleet.FAILED).stderr)
         node.run("rm", "job")
         node.run("rm", "new", status=fleet.NOT_FOUND)
         self.submit(*(request[4] for request in requests if request[1] == control.PUT_RECORDS))
         for name in "job", "new":
             node.run("show", name, status=fleet.NOT_FOUND)
             node.add(name, "--", "true")
+
+    def test_an_edit_outranks_withheld_versions(self):
+        node, requests, unchanged = self.node, [], self.node.run("export").stdout
+
+        def sign():
+            with control.proxy(node, requests.append):
+                node.add("new", "--", "true")
+                for word in "one", "two":
+                    for job in "job", "new":
+                        node.run("set", job, "--", "echo", "withheld", word)
+                    node.run("secret", "set", "pw", "--all", stdin="withheld")
+
+        self.hide(sign)
+        node.run("apply", "-", *self.refused("first", "apply", "-", stdin=unchanged), stdin=unchanged)
+        node.run("secret", "set", "pw", "--all", stdin="value")
+        node.add("new", "--secret", "PW=pw", "--shell", 'test "$PW" = value')
+        self.submit(*(request[4] for request in requests if request[1] == control.PUT_RECORDS))
+        self.assertNotIn("withheld", node.run("export").stdout)
+        node.run("run", "new", "--wait")
+        self.assertIn("unchanged", node.run("set", "job", "--", "echo", "first").stdout)
+
+    def craft(self, key, sender, name):
+        """Uses up the job's name. Returns the record's id, followed by the record."""
+        path, number = self.fleet.path("record"), str(self.node.status()["authority_number"])
+        said = [subprocess.check_output([fleet.ATTACKER, *words], env={**self.fleet.environment, "ATTACKER_LAST_INCARNATION": "1"}, text=True)
+                for words in (("sign", path, key, "own", number, "main/" + name, fleet.LOGIN, "true"),
+                              ("push", sender.directory, f"{self.node.address}:{network.PORT}", path))]
+        return bytes.fromhex(said[0]) + pathlib.Path(path).read_bytes()
+
+    @needs.attacker
+    def test_no_host_makes_a_revocation_keep_a_crafted_record(self):
+        node = self.node
+        crafted = self.craft(node.operator("bob"), self.fleet.join("two", node, start=False), "job")
+        listing = [control.field(1, 4) + control.field(19, crafted), control.field(1, 1) + control.field(2, 1)]  # a record, and the end
+        with control.proxy(node, lambda request: listing if request[1] == control.SIGNED else None):
+            node.run("key", "revoke", "bob")
+        node.run("set", "job", "--note", "x", "--accept", "all")
+        node.run("run", "job", "--on", "one", "--wait")
+
+    @needs.attacker
+    def test_the_offer_to_delete_is_complete_and_can_be_repeated(self):
+        node, bob, two = self.node, self.node.operator("bob"), self.fleet.join("two", self.node, start=False)
+
+        def offered(*options, status=fleet.DONE):
+            return dict(re.findall(r"rm main/(\w+) \(--accept (\w+)", node.run("key", "revoke", "bob", *options, status=status).stderr))
+
+        for name in "job", *(f"j{i}" for i in range(20)):
+            self.craft(bob, two, name)
+        records = offered()
+        self.assertEqual(len(records), 21)
+        node.stop()  # the table forgets void records
+        node.start()
+        self.assertEqual(offered("--accept", records["j0"]), records)
+        node.run("show", "job")
+        self.assertEqual(len(offered("--accept", "all")), 20)
+        node.add("job", "--", "true")
+        self.assertEqual(offered("--accept", "all", status=fleet.FAILED), {})
 
     @needs.attacker
     def test_crafted_record_leaves_a_deletion(self):
@@ -311,7 +368,9 @@ class Gate(fleet_case.FleetCase):
     def test_edit_below_a_withheld_add(self):
         node, edit = self.node, self.node.run("export").stdout.replace("first", "edited")
         self.hide("rm job", lambda: node.add("job", "--", "true"), "secret set pw", "secret rm pw", "secret set pw")
-        node.run("apply", "-", *self.refused("outrank", "apply", "-", stdin=edit), stdin=edit)
+        apply = "apply", "-", *self.refused("outrank", "apply", "-", stdin=edit)
+        node.run(*apply, *self.refused("later", *apply, stdin=edit), stdin=edit)
+        node.run("pause", "job")
         node.run("set", "job", "--note", "x")
         self.refused("outrank", "secret", "set", "pw", "--all", stdin="value")
         node.run("secret", "rm", "pw")

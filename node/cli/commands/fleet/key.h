@@ -57,13 +57,10 @@ int key_put_setting(const struct command_line *line, const char *key, const char
 // precede a grant that changes the key's scope; unlisted records outside the new scope become invalid.
 int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key) WARN_UNUSED;
 
-// Initializes `ret_table` with the first few records by which `key` has used up names. Call it before the
-// revocation or grant that voids them. A failure is only printed.
-void key_load_crafted(const struct session *session, const struct node_id *key, struct table *ret_table);
-// Offers to delete the jobs in `table` with the user's operator key. It may ask, so call it after the
-// revocation or grant. A failure or refusal is only printed.
-void key_replace_crafted(const struct command_line *line, struct session *session, const struct node_id *key,
-                         const struct table *table);
+// Offers to delete the jobs whose names `key` has used up, with the user's operator key. It may ask, so call
+// it after the revocation or grant. Returns how many were deleted; a failure or refusal is only printed.
+size_t key_replace_crafted(const struct command_line *line, struct session *session,
+                           const struct node_id *key);
 
 // Returns what a key with this scope may do, as words that follow "may". The caller frees the text.
 char *key_describe_scope(const struct scope *scope);

@@ -3,126 +3,164 @@
 // A node that joined late holds only the crafted record of a name. Without a deletion in its place, that node
 // would accept any old definition again. A secret gets none: no old value is sealed to such a node, and the
 // user's own deletion would reset the secret's selection to all peers.
+//
+// The audit log keeps void records too, so the offer can be repeated through any peer.
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/job_table.h"
+#include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "crdt/table_record.h"
+#include "node/cli/client/change_list.h"
 #include "node/cli/client/sign_gate.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 
 enum {
-    CRAFTED_MS = 10000,     // time limit of each of the two requests
-    CRAFTED_COUNT_MAX = 20, // fits on a screen, and cannot fill the user's share of the audit log
+    SCREEN_COUNT = 20, // jobs for each question
+    DELETION_COUNT_MAX =
+        1000, // for each command, so that a thief cannot fill the user's share of the audit log
 };
 
-static void warn_unreplaced(void)
+struct offer {
+    struct change_list list;
+    const struct command_line *line;
+    const struct authority_log_operator *author;
+    size_t deleted_count;
+};
+
+static bool was_in_scope(const struct authority_log_operator *author,
+                         const struct table_record_fields *fields)
 {
-    print_notice(
-        "warning: the key may have crafted records that no deletion replaces; check `katydid jobs` on "
-        "the newest nodes, and `katydid rm` any removed job that is back");
+    const struct permission_request request = table_record_request(fields);
+    const struct authority_log_grant *grant = authority_log_find_grant(author, fields->authority_number);
+    return grant && permission_is_in_scope(&grant->scope, &request);
 }
 
-// Adds the key's crafted records to `table`, which verifies them, so the agent cannot name other jobs.
-// Returns false if some may be missing.
-static bool load_crafted(const struct session *session, const struct node_id *key, struct table *table)
+// Returns true for a valid deletion like those of add_deletion().
+static bool is_replacement(const struct trust *trust, const struct change *change,
+                           const struct table_record_fields *fields)
 {
-    CLEANUP(client_close) struct client client = {0};
-    uint64_t end_ms = clock_now_ms() + CRAFTED_MS;
-    const struct print_text hex = print_hex(key, sizeof *key);
-    bool is_complete = true;
+    const struct permission_request request = table_record_request(fields);
+    return change->entry.role == AUDIT_REMOVAL && fields->incarnation > PERMISSION_COUNTED_INCARNATION_MAX &&
+           !table_record_is_crafted(fields->incarnation, change->arrived_ms) &&
+           permission_check(&trust->log, &change->entry.envelope.signer, &request) == PERMISSION_GRANTED;
+}
+
+// Selects the author's crafted records of jobs, and the deletions that replace them. Reports those of
+// secrets.
+static bool is_wanted(void *context, const struct change *change)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct offer *offer = context;
+    struct table_record_fields fields;
+    if (table_record_read(&change->entry.envelope, &arena, &fields))
+        return false;
+    if (!node_id_equal(&change->entry.envelope.signer, &offer->author->id))
+        return is_replacement(&offer->list.session->trust, change, &fields);
+    if (!table_record_is_crafted(fields.incarnation, change->arrived_ms) ||
+        !was_in_scope(offer->author, &fields))
+        return false;
+    if (fields.is_secret)
+        print_notice(
+            "%s has crafted a record of secret %s/%s; change its value with `katydid secret set` and "
+            "--node, --where or --all",
+            offer->author->name, fields.namespace_name, fields.name);
+    return change->entry.role != AUDIT_NOTE;
+}
+
+static int by_job_then_newest(const void *left, const void *right)
+{
+    const struct change *a = *(struct change *const *)left, *b = *(struct change *const *)right;
+    const int order = strcmp(a->entry.subject, b->entry.subject);
+    return order ? order : ORDER_OF(b->arrived_ms, a->arrived_ms);
+}
+
+// Leaves in the list one crafted record of each job that has got no deletion since. Returns false if some may
+// be missing.
+static bool load_unreplaced(struct offer *offer)
+{
+    struct change_list *list = &offer->list;
+    const struct change *none;
+    const char *job = "";
     size_t count = 0;
-    if (!client_open_until(&session->client, &end_ms, &client))
-        return false;
-    client_send(&client,
-                &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text, .crafted_only = true});
-    for (struct control_reply reply; client_next(&client, CONTROL_REPLY_RECORD, &reply);) {
-        struct envelope envelope;
-        struct record_id id;
-        // An older agent sends its ordinary list, whose items are no envelopes.
-        if (envelope_parse(reply.is.record, &envelope) || !node_id_equal(&envelope.signer, key))
-            continue;
-        if (++count > CRAFTED_COUNT_MAX)
-            return false;
-        is_complete &= table_add(table, &session->trust.log, reply.is.record, &id) <= TABLE_SUPERSEDED;
+    bool is_complete = !change_list_refresh(list) && !change_list_get(list, SIZE_MAX, &none);
+    for (size_t at = 0; at < list->gaps.size; at += sizeof(struct audit_gap)) {
+        const struct audit_gap *gap = (const void *)(list->gaps.data + at);
+        is_complete &= !node_id_is_zero(&gap->signer) && !node_id_equal(&gap->signer, &offer->author->id);
     }
-    return client_end(&client) == COMMAND_DONE && is_complete;
-}
-
-void key_load_crafted(const struct session *session, const struct node_id *key, struct table *ret_table)
-{
-    table_init(ret_table);
-    if (!load_crafted(session, key, ret_table))
-        warn_unreplaced();
-}
-
-static int draft_deletion(struct signer *signer, const struct table_job *entry, struct sign_batch *batch)
-{
-    const struct table_job_key name = table_job_get_key(entry);
-    // The highest number that no clock of the fleet takes for crafted. This agent may have joined late too.
-    struct removal removal = {.incarnation = stamp_of_wall_ms(clock_wall_ms() - LIMIT_STAMP_AHEAD_MS),
-                              .stamp = sign_stamp(signer)};
-    snprintf(removal.namespace_name, NAME_SIZE, "%s", name.namespace_name);
-    snprintf(removal.name, NAME_SIZE, "%s", name.name);
-    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, name.namespace_name, NULL));
-    return sign_batch_add_removal(batch, &removal);
-}
-
-static bool put_deletions(const struct session *session, struct sign_batch *batch)
-{
-    CLEANUP(client_close) struct client client = {0};
-    size_t count;
-    AUTO_FREE struct bytes *records = sign_batch_finish(batch, &count);
-    uint64_t end_ms = clock_now_ms() + CRAFTED_MS;
-    return client_open_until(&session->client, &end_ms, &client) &&
-           sign_put(&client, &session->trust, records, count) == COMMAND_DONE;
-}
-
-static bool delete_jobs(const struct command_line *line, struct session *session,
-                        const struct table_job *const *jobs, size_t count)
-{
-    bool is_complete = true;
-    if (!session->signer.operator_ && sign_open(line, &session->client, &session->trust, &session->signer))
-        return false;
-    struct sign_batch *batch = sign_batch_new(&session->signer);
-    for (size_t i = 0; i < count; i++)
-        is_complete &= draft_deletion(&session->signer, jobs[i], batch) == COMMAND_DONE;
-    is_complete &= put_deletions(session, batch);
-    sign_batch_free(batch);
+    if (list->count)
+        qsort(list->items, list->count, sizeof(struct change *), by_job_then_newest);
+    for (size_t i = 0; i < list->count; i++) {
+        struct change *change = list->items[i];
+        if (strcmp(job, change->entry.subject) != 0 && change->is_verified &&
+            node_id_equal(&change->entry.envelope.signer, &offer->author->id))
+            list->items[count++] = change;
+        job = change->entry.subject;
+    }
+    list->count = count;
     return is_complete;
 }
 
-void key_replace_crafted(const struct command_line *line, struct session *session, const struct node_id *key,
-                         const struct table *table)
+static int add_deletion(struct offer *offer, const char *job)
 {
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    struct gate_origin origin =
-        gate_origin_of(&session->trust, key, &(struct record_id){0}, PERMISSION_GRANTED);
-    const struct table_job *jobs[CRAFTED_COUNT_MAX];
-    size_t count = 0;
-    for (struct table_job *entry = NULL;
-         count < COUNT_OF(jobs) && (entry = table_next_entry(table, entry));) {
-        const struct table_job_key name = table_job_get_key(entry);
-        if (!table_record_is_crafted(entry->incarnation, clock_wall_ms()))
-            continue;
-        if (name.is_secret) {
-            print_notice(
-                "%s has crafted a record of secret %s/%s; change its value with `katydid secret set` and "
-                "--node, --where or --all",
-                origin.author, name.namespace_name, name.name);
-            continue;
-        }
-        buffer_add_format(&text, "  rm %s/%s\n", name.namespace_name, name.name);
-        jobs[count++] = entry;
-    }
-    if (!count)
-        return;
-    origin.is_unproven = true;
-    snprintf(origin.subject, sizeof origin.subject, "a list of crafted records");
-    buffer_add_text(&text, "The key has used up these names. Deleting the jobs keeps their old versions from "
-                           "returning; decline if you still need one.\n");
-    if (!gate_confirm(line, &origin, buffer_view(&text)) || !delete_jobs(line, session, jobs, count))
-        warn_unreplaced();
+    struct session *session = offer->list.session;
+    if (!session->signer.operator_)
+        RETURN_IF_ERROR(sign_open(offer->line, &session->client, &session->trust, &session->signer));
+    // The highest number that no clock of the fleet takes for crafted. This agent may have joined late too.
+    struct removal removal = {.incarnation = stamp_of_wall_ms(clock_wall_ms() - LIMIT_STAMP_AHEAD_MS),
+                              .stamp = sign_stamp(&session->signer)};
+    if (!name_split_job(job, removal.namespace_name, removal.name))
+        return COMMAND_FAILED;
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, removal.namespace_name, NULL));
+    CLEANUP(buffer_deinit) struct buffer record = {0};
+    RETURN_IF_ERROR(sign_removal(&session->signer, &removal, &record, NULL));
+    const struct bytes bytes = buffer_view(&record);
+    RETURN_IF_ERROR(sign_put(&session->client, &session->trust, &bytes, 1));
+    print_notice("removed %s", name_short_job(job));
+    offer->deleted_count++;
+    return COMMAND_DONE;
+}
+
+static int offer_screen(struct offer *offer, struct change *const *changes, size_t count)
+{
+    print_notice("%s has used up these names. Deleting the jobs keeps their old versions from returning; "
+                 "decline if you still need one.",
+                 offer->author->name);
+    for (size_t i = 0; i < count; i++)
+        print_notice("  rm %s (--accept %s)", changes[i]->entry.subject,
+                     print_hex(&changes[i]->id, GATE_DIGIT_COUNT_MIN / 2).text);
+    const bool takes_all = !command_line_has(offer->line, "accept") && gate_ask("delete these jobs?");
+    for (size_t i = 0; i < count; i++)
+        if (takes_all || gate_is_accepted(offer->line, &(struct gate_origin){.id = changes[i]->id}))
+            RETURN_IF_ERROR(add_deletion(offer, changes[i]->entry.subject));
+    return COMMAND_DONE;
+}
+
+size_t key_replace_crafted(const struct command_line *line, struct session *session,
+                           const struct node_id *key)
+{
+    struct offer offer = {.list = {.session = session,
+                                   .subject = "",
+                                   .is_by_arrival = true,
+                                   .is_wanted = is_wanted,
+                                   .context = &offer},
+                          .line = line,
+                          .author = authority_log_find_operator(&session->trust.log, key)};
+    if (offer.author && !load_unreplaced(&offer))
+        print_notice("warning: this node's history may lack records that the key has crafted; check `katydid "
+                     "jobs` on the newest nodes, and `katydid rm` any removed job that is back");
+    const size_t count = offer.list.count;
+    for (size_t at = 0; at < count && offer.deleted_count < DELETION_COUNT_MAX; at += SCREEN_COUNT)
+        if (offer_screen(&offer, offer.list.items + at, MIN_OF(count - at, (size_t)SCREEN_COUNT)))
+            break;
+    if (offer.deleted_count < count)
+        print_notice("warning: no deletion replaces the crafted records of %s; each `katydid key revoke` of "
+                     "that key offers them again, and takes --accept",
+                     print_count(count - offer.deleted_count, "job").text);
+    change_list_deinit(&offer.list);
+    return offer.deleted_count;
 }

@@ -452,14 +452,13 @@ int key_grant(const struct command_line *line)
     RETURN_IF_ERROR(check_repeated(&granting));
     RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, command_line_has(line, "force"), &root));
     const struct node_id id = node_id_of(&granting.entry.operator_.key);
-    CLEANUP(table_deinit) struct table crafted = {0};
-    if (changes_scope(&granting)) {
-        key_load_crafted(&granting.session, &id, &crafted);
+    const bool may_void = changes_scope(&granting);
+    if (may_void)
         RETURN_IF_ERROR(key_sign_kept(&granting.session, &root, &granting.entry.operator_.key));
-    }
     key_root_sign(&root, &granting.entry, session_add(&granting.session));
     RETURN_IF_ERROR(session_put(&granting.session));
-    key_replace_crafted(line, &granting.session, &id, &crafted);
+    if (may_void)
+        (void)key_replace_crafted(line, &granting.session, &id);
     const struct print_text hex = print_hex(&id, sizeof id);
     RESULT_SHOW(json_pack("{s:s, s:s, s:o, s:o}", "name", granting.entry.operator_.name, "id", hex.text,
                           "number", document_number(granting.entry.number), "expires",

@@ -441,19 +441,15 @@ static bool adopt_briefly(struct revoking *revoking)
 }
 
 // Submits the revocation by itself, whatever adopting records the session holds.
-static int put_revocation(const struct command_line *line, struct revoking *revoking)
+static int put_revocation(struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     const size_t first = session->record_count;
-    CLEANUP(table_deinit) struct table crafted = {0};
-    key_load_crafted(session, &revoking->id, &crafted);
     RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
     const int status = put_records(session, first, session->record_count - first);
     while (session->record_count > first)
         buffer_deinit(&session->records[--session->record_count]);
-    if (status == COMMAND_DONE)
-        key_replace_crafted(line, session, &revoking->id, &crafted);
     return status;
 }
 
@@ -579,7 +575,9 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         return key_replace(line, false);
     RETURN_IF_ERROR(select_key(line, revoking));
     if (revoking->is_revoked && !revoking->adopts)
-        return print_failure("the key of %s is already revoked", revoking->name);
+        return key_replace_crafted(line, session, &revoking->id)
+                   ? COMMAND_DONE
+                   : print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
     if (!revoking->is_revoked && !command_line_has(line, "force"))
@@ -591,7 +589,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         is_complete = !revoking->is_revoked && adopt_briefly(revoking) && !revoking->has_postponed;
     }
     if (!revoking->is_revoked)
-        RETURN_IF_ERROR(put_revocation(line, revoking));
+        RETURN_IF_ERROR(put_revocation(revoking));
     revoking->may_ask = true;
     put_adopted(revoking);
     if (!is_complete) {
@@ -602,6 +600,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     json_object_set_new(revoking->result, "name", json_string(revoking->name));
     json_object_set_new(revoking->result, "id", document_hex(&revoking->id, sizeof revoking->id));
     RESULT_SHOW(json_incref(revoking->result), print_revoked(revoking));
+    (void)key_replace_crafted(line, session, &revoking->id);
     if (!has_others(revoking))
         print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
                      "authorize it with `katydid key grant`, and sign with `--operator FILE`");

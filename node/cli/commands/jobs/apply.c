@@ -114,8 +114,8 @@ static bool has_source(const struct definition *definition, const char *source)
 }
 
 // Returns the origin of what `wanted` takes from the job's present version. A file is the user's own, but it
-// inherits the webhook, and may be a copy: from the page, or an export of a job that had been stopped.
-// Any one of its keys can be harmful, so no amount of editing shows that it is not.
+// inherits the webhook, and may be a copy: from the page, or an export of a stopped job or an outdated
+// version. Any one of its keys can be harmful, so no amount of editing shows that it is not.
 static struct gate_origin find_inherited(const struct plan *plan, const struct job_schema_job *job,
                                          const struct job_view *view)
 {
@@ -125,7 +125,7 @@ static struct gate_origin find_inherited(const struct plan *plan, const struct j
     struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
     if (job->attach_prefix)
         origin.attached = (struct content_ref){0};
-    const bool is_copy = origin.is_denied || (origin.is_outdated && plan->replaces);
+    const bool is_copy = origin.is_denied || origin.is_outdated;
     if (wanted->webhook.gateways || (is_copy && !plan->revert))
         return origin;
     gate_warn(&origin);
@@ -251,7 +251,8 @@ static int plan_job(void *context, const struct job_view *view)
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
     const bool may_stay = base && !changes_source && !(plan->replaces && view->row->conflict_count) &&
-                          view->signed_.permission == PERMISSION_GRANTED;
+                          view->signed_.permission == PERMISSION_GRANTED &&
+                          !sign_has_higher_version(&plan->session.signer, base);
     bool is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));

@@ -127,9 +127,10 @@ static void print_result(const struct editing *editing, const struct definition 
 static bool is_unchanged(const struct editing *editing, const struct definition *definition)
 {
     const struct trust_definition *before = &editing->view->signed_;
-    bool is_same =
-        before->permission == PERMISSION_GRANTED && (job_change_is_none(definition, &before->definition) ||
-                                                     job_yaml_is_same(definition, &before->definition));
+    bool is_same = before->permission == PERMISSION_GRANTED &&
+                   !sign_has_higher_version(&editing->session->signer, &before->definition) &&
+                   (job_change_is_none(definition, &before->definition) ||
+                    job_yaml_is_same(definition, &before->definition));
     if (is_same)
         print_result(editing, &before->definition, false);
     return is_same;

@@ -36,6 +36,7 @@ struct change { // one command on all the jobs that its arguments select
     const char *done;        // "paused", "resumed" or "removed"
     bool needs_only_names;   // see job_view.h
     struct pause pause;      // the options of `pause`
+    int pause_status;        // a command_status; a pause that may not hold is still submitted
     struct buffer lifted;    // owned; for `resume`, the ids of the pauses that it ends
     json_t *results;         // owned; one object per signed record
     struct dropped *dropped; // owned; for `rm`, one per name
@@ -136,12 +137,11 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
 
 static int pause_job(struct change *change, const struct job_view *view)
 {
-    const struct definition *job = &view->signed_.definition;
-    if (job->incarnation + 1 <
-        seen_get(change->session.trust.seen, seen_key(SEEN_OWN_JOB, job->namespace_name, job->name)))
-        print_notice("warning: the agent lacks your last `add` of %s, which would end this pause; `katydid "
-                     "rm` outranks it",
-                     name_short_job(view->job));
+    if (sign_has_later_add(&change->session.signer, &view->signed_.definition))
+        change->pause_status =
+            print_failure("the pause of %s may not hold: the agent lacks your last `add`, which "
+                          "would end it; use another node, or `katydid rm`",
+                          name_short_job(view->job));
     add_pause(change, view, change->pause);
     return COMMAND_DONE;
 }
@@ -156,7 +156,8 @@ int commands_pause(const struct command_line *line)
         return batches_change(line, TASK_CHANGE_PAUSE, change.pause.until_ms);
     RETURN_IF_ERROR(select_jobs(&change));
     RETURN_IF_ERROR(sign_selected(&change));
-    return put_and_print(&change);
+    RETURN_IF_ERROR(put_and_print(&change));
+    return change.pause_status;
 }
 
 // Collects the ids of the job's pauses that the agent knows of. A resume ends only these, so a pause made

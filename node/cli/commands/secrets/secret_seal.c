@@ -46,7 +46,7 @@ static void wipe_key(struct dh_secret *key)
     sodium_memzero(key, sizeof *key);
 }
 
-static int sign_page(const struct draft *draft, struct session *session, struct secret_page page,
+static int sign_page(struct draft *draft, struct session *session, struct secret_page page,
                      const struct secret_reader *readers, size_t reader_count)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -59,7 +59,9 @@ static int sign_page(const struct draft *draft, struct session *session, struct 
     bool is_sealed = secret_seal(&secret, &draft->value, &sealing, &arena);
     sodium_memzero(&sealing, sizeof sealing);
     assert(is_sealed); // secret_nodes_find() has left out unusable keys
-    return sign_secret(&session->signer, &secret, session_add(session));
+    RETURN_IF_ERROR(sign_secret(&session->signer, &secret, session_add(session)));
+    draft->secret.version = secret.version;
+    return COMMAND_DONE;
 }
 
 static int draft_sign(struct draft *draft, struct session *session)

@@ -46,19 +46,14 @@ static void reply_header(struct api *api, uint64_t client, const struct record_i
 }
 
 // Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
-// are left out, since they expire quickly. With `crafted_only`, sends those that use up a name instead.
-static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer, bool crafted_only)
+// are left out, since they expire quickly.
+static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
 {
     for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
-            if (!node_id_equal(&by, signer))
-                continue;
-            if (!crafted_only && table_job_outlasts_signer(record, api->self->wall_ms))
+            if (node_id_equal(&by, signer) && table_job_outlasts_signer(record, api->self->wall_ms))
                 reply_header(api, client, &record->id, record);
-            if (crafted_only && record->is_live &&
-                table_record_is_crafted(record->incarnation, api->self->wall_ms))
-                api_reply_record(api, client, table_record_bytes(record));
         }
 }
 
@@ -120,10 +115,8 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
     }
     if (request->chunks) {
         reply_transient(api, client, &signer);
-    } else if (request->crafted_only) {
-        reply_jobs(api, client, &signer, true);
     } else {
-        reply_jobs(api, client, &signer, false);
+        reply_jobs(api, client, &signer);
         reply_outlines(api, client, &signer);
         reply_nodes(api, client, &signer);
         reply_revocations(api, client, &signer);
