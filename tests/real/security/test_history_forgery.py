@@ -144,6 +144,13 @@ class Forgery(fleet_case.FleetCase):
         for job, outcome in ("a", "denied"), ("b", "failed"):
             fleet.wait_until(lambda: self.node.ended(job, outcome), 30, f"{job} is {outcome}")
 
+    def test_a_retry_shows_its_list(self):
+        self.node.add("a", "--shell", "printf 'L<<E\\nx\\ny\\nE\\n' > $KATYDID_OUTPUT")
+        self.node.add("b", "--after", "a", "--each", "a.L", "--", "false")
+        self.node.run("run", "a", "--chain", status=fleet.FAILED)
+        self.node.run("retry", "b")
+        self.assertRegex(self.rows("b", "detail")[-1], "2 items in list [0-9a-f]{64}")
+
 
 if __name__ == "__main__":
     fleet_case.main()

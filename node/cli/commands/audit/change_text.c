@@ -290,6 +290,9 @@ static void describe_request(struct session *session, const struct change *chang
         SAY(out, "< (%llu bytes of data)", (unsigned long long)request.payload_bytes);
     else if (request.data.size)
         SAY(out, "< (%zu bytes of data)", request.data.size);
+    if (request.list.count || request.list.content.size_bytes)
+        SAY(out, "for each of %s in list %s", print_count(request.list.count, "item").text,
+            print_hex(&request.list.content.hash, HASH_SIZE).text);
     say_tasks(out, &request.tasks);
     if (request.root.pass.is_repeat && !request.root.round.number)
         SAY(out, "%s", "again after a success");
