@@ -5,6 +5,7 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
 #include "proto/record/parameters.pb-c.h"
 #include "proto/record/step_values.h"
 
@@ -34,6 +35,8 @@ static const struct codec_field SET_FIELDS[] = {
     CODEC_COUNTER(3, struct parameter_set, authority_number),
     CODEC_TEXTS(4, struct parameter_set, values, count, LIMIT_PARAMETER_COUNT_MAX, PARAMETERS_SIZE_MAX),
     CODEC_BYTES(5, struct parameter_set, overridden, (PARAMETERS_STEP_COUNT_MAX * STEP_SIZE)),
+    CODEC_INSTANT(6, struct parameter_set, from_ms),
+    CODEC_INSTANT(7, struct parameter_set, until_ms),
 };
 static const struct codec_record SET = {CODEC_ROWS(SET_FIELDS, struct parameter_set),
                                         .descriptor = &katydid__parameters__parameter_set__descriptor,
@@ -62,6 +65,27 @@ bool parameters_open_own(struct bytes record, const struct node_id *signer, bool
 {
     return parameters_open(record, arena, ret_set) && node_id_equal(&ret_set->envelope.signer, signer) &&
            !(is_event && ret_set->overridden.size);
+}
+
+void parameters_bind(struct bytes record, int64_t from_ms, int64_t until_ms,
+                     const struct envelope_signer *signer, struct buffer *out)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct parameter_set set;
+    if (!parameters_open(record, &arena, &set)) { // the runner denies a malformed one
+        buffer_add(out, record.data, record.size);
+        return;
+    }
+    set.from_ms = from_ms;
+    set.until_ms = until_ms;
+    parameters_sign(&set, signer, out);
+}
+
+bool parameters_are_for(const struct parameter_set *set, const struct ledger_root *root)
+{
+    if (ledger_root_is_calendar(root))
+        return set->from_ms <= root->time_ms && root->time_ms <= set->until_ms;
+    return !set->until_ms && set->from_ms == root->time_ms;
 }
 
 uint64_t parameters_tag(struct bytes record)

@@ -11,6 +11,7 @@
 #include "proto/record/signed_envelope.h"
 
 struct definition;
+struct ledger_root;
 
 // No record with this kind travels alone.
 #define PARAMETERS_ENVELOPE ((enum envelope_kind)0x25)
@@ -42,6 +43,9 @@ struct parameter_set {
     // The steps that also take the values which they do not declare; see parameters_add_step(). The signer
     // must be allowed to define those jobs.
     struct bytes overridden;
+    // The chain runs that the set is for: those with a due time in this range or, if `until_ms` is 0, the one
+    // whose request or event has the time `from_ms`
+    int64_t from_ms, until_ms;
     struct envelope envelope; // set by parameters_open(), and points into its input
 };
 
@@ -54,6 +58,10 @@ bool parameters_open(struct bytes record, struct arena *arena, struct parameter_
 // set of another. That of an event may override no step, because the history of changes has no events.
 bool parameters_open_own(struct bytes record, const struct node_id *signer, bool is_event,
                          struct arena *arena, struct parameter_set *ret_set) WARN_UNUSED;
+// Signs the set in `record` again for these chain runs, and appends it to `out`. `record` may be empty.
+void parameters_bind(struct bytes record, int64_t from_ms, int64_t until_ms,
+                     const struct envelope_signer *signer, struct buffer *out);
+bool parameters_are_for(const struct parameter_set *set, const struct ledger_root *root);
 // Returns a hash of a signed set, which is 0 only if `record` is empty.
 uint64_t parameters_tag(struct bytes record);
 

@@ -199,6 +199,20 @@ class Retry(fleet_case.FleetCase):
         self.assertIn("lift that limit", node.run("retry", "job", status=fleet.FAILED).stderr)
         node.run(*key, "retry", "job")
 
+    def test_parameters_of_a_later_step_are_those_of_its_chain_run(self):
+        node, records = self.node, []
+        node.add("first", "--event", "go", "--", "true")
+        node.add("job", "--after", "first", "--param", "TO=prod", "--", "false")
+        with control.proxy(node, lambda request: records.append(request[4]) if request[1] == control.PUT_RECORDS else None):
+            for value in "evil", "good":
+                node.run("run", "first", "--param", f"TO={value}", "--chain", status=fleet.FAILED)
+        evil, good = (control.fields(record[ENVELOPE_HEAD_SIZE:])[PARAMETERS] for record in records)
+        with control.proxy(node, lambda _: None, lambda _, reply: reply.replace(good, evil)):
+            self.assertIn("--accept", node.run("retry", "job", status=fleet.FAILED).stderr)
+        node.run("emit", "go", "--param", "TO=event")
+        fleet.wait_until(lambda: len(node.ended("job", "failed")) == 3, 30, "the event's chain has ended")
+        self.assertIn("TO=event", node.run("retry", "job").stdout)
+
 
 if __name__ == "__main__":
     fleet_case.main()

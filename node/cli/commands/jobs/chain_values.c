@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/cli/options/run_options.h"
@@ -261,7 +262,9 @@ int chain_values_for_event(struct session *session, struct arena *arena, struct 
     RETURN_IF_ERROR(run_options_read_variables(session->signer.line, &storage, &given));
     CLEANUP(chain_deinit)
     struct chain chain = {session, arena, event->namespace_name,
-                          .set = {.values = given.variables, .count = given.variable_count}};
+                          .set = {.values = given.variables,
+                                  .count = given.variable_count,
+                                  .from_ms = stamp_wall_ms(event->stamp)}};
     if (!chain.set.count)
         return COMMAND_DONE;
     name_join_job(event->namespace_name, event->name, chain.event);

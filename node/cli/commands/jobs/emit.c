@@ -67,9 +67,9 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
     CLEANUP(arena_deinit) struct arena arena = {0};
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(sign_check(&session.signer, SCOPE_TRIGGER, event->namespace_name, NULL));
-    RETURN_IF_ERROR(chain_values_for_event(&session, &arena, event));
     clock_entropy(event->random, sizeof event->random);
     event->stamp = sign_stamp(&session.signer);
+    RETURN_IF_ERROR(chain_values_for_event(&session, &arena, event));
     event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
     struct record_id id = sign_event(&session.signer, event, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));

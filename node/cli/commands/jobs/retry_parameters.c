@@ -45,6 +45,8 @@ static int pass_set(struct repeat *repeat, const struct parameter_set *set, stru
     // No runner would take these any more, and the agent has chosen them.
     origin.is_unproven =
         set->overridden.size && clock_wall_ms() > stamp_wall_ms(set->stamp) + PARAMETERS_OVERRIDE_MS;
+    // The set of a later step comes from that step's records, into which a node can copy any other.
+    origin.is_unproven |= repeat->is_dependent && !parameters_are_for(set, &repeat->run->root);
     snprintf(origin.subject, sizeof origin.subject, "the parameter set of a run of %s", repeat->job);
     return gate_pass(session->signer.line, &origin, text);
 }

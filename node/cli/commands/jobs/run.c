@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/queues.h"
@@ -24,6 +25,7 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
+#include "proto/record/parameters.h"
 #include "proto/record/transient_job.h"
 
 struct run_request run_request_new(enum run_request_action action, const char *job, uint64_t incarnation,
@@ -41,7 +43,20 @@ struct record_id run_request_sign(struct session *session, struct run_request *r
 {
     clock_entropy(request->random, sizeof request->random);
     request->stamp = sign_stamp(&session->signer);
-    return sign_run_request(&session->signer, request, session_add(session));
+    CLEANUP(buffer_deinit) struct buffer bound = {0};
+    const struct bytes unbound = request->parameters;
+    int64_t from_ms = request->from_ms, until_ms = request->until_ms;
+    if (run_request_is_retry(request)) {
+        from_ms = request->root.time_ms;
+        until_ms = ledger_root_is_calendar(&request->root) ? from_ms : 0;
+    } else if (!until_ms) {
+        from_ms = MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms);
+    }
+    parameters_bind(unbound, from_ms, until_ms, &session->signer.key, &bound);
+    request->parameters = buffer_view(&bound);
+    const struct record_id id = sign_run_request(&session->signer, request, session_add(session));
+    request->parameters = unbound;
+    return id;
 }
 
 static int put_request(struct session *session, struct run_request *request, struct record_id *ret_id)

@@ -494,7 +494,8 @@ enum webhook_outcome webhooks_sign_parameters(const struct trigger_sources *sour
         jobs_definition(sources->jobs, jobs_find(sources->jobs, report->job));
     const char *values[LIMIT_PARAMETER_COUNT_MAX], *text = (const char *)report->values.data;
     bool is_given[LIMIT_PARAMETER_COUNT_MAX] = {0};
-    struct parameter_set set = {.values = values};
+    // The time only reserves space for that of the event, which the inbox assigns.
+    struct parameter_set set = {.values = values, .from_ms = LIMIT_WALL_MS_MAX};
     for (size_t at = 0; at < report->values.size; at += strlen(text + at) + 1) {
         const struct parameter *parameter = parameters_find(definition, text + at);
         if (!parameter || is_given[parameter - definition->parameters] ||

@@ -10,6 +10,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "proto/base/sorted_array.h"
+#include "proto/record/parameters.h"
 
 enum arrival_state {
     ARRIVAL_LOOKUP, // waits for the store's answer on its delivery id
@@ -154,14 +155,13 @@ static void number(struct inbox *inbox, struct inbox_arrival *arrival)
 
 static void sign(struct inbox *inbox, const struct job *job, struct inbox_arrival *arrival)
 {
-    CLEANUP(buffer_deinit) struct buffer data = arrival->bytes, body = {0};
+    CLEANUP(buffer_deinit) struct buffer data = arrival->bytes, body = {0}, set = {0};
     struct event_record *event = &arrival->submission.event;
     const bool is_named = name_split_job(job->name, event->namespace_name, event->name);
     assert(is_named);
     event->incarnation = job->incarnation;
     struct reader reader = reader_of(buffer_view(&data));
     event->data = reader_bytes(&reader, data.size - event->parameters.size);
-    event->parameters = reader.rest;
     if (data.size > LIMIT_EVENT_DATA_SIZE_MAX) {
         event->payload = content_put(&inbox->deliveries->ledger->contents, job, event->data);
         event->data = (struct bytes){0};
@@ -169,6 +169,8 @@ static void sign(struct inbox *inbox, const struct job *job, struct inbox_arriva
     if (event->is_webhook)
         number(inbox, arrival);
     event->expires_ms = stamp_wall_ms(event->stamp) + LIMIT_EVENT_MS_MAX;
+    parameters_bind(reader.rest, stamp_wall_ms(event->stamp), 0, &inbox->deliveries->self->signer, &set);
+    event->parameters = buffer_view(&set);
     event_record_encode(event, &body);
     event->data = event->parameters = (struct bytes){0};
     arrival->bytes = (struct buffer){0};
