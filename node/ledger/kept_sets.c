@@ -45,7 +45,9 @@ void kept_sets_add(struct kept_sets **sets, const struct attempt_table *table, s
     if (known) {
         added = *known;
         SORTED_REMOVE(all->items, all->count, (size_t)(known - all->items));
-    } else {
+    }
+    if (!known || (parameters_is_redacted(buffer_view(&added.record)) && !parameters_is_redacted(record))) {
+        buffer_clear(&added.record);
         buffer_add(&added.record, record.data, record.size);
     }
     *APPEND(all->items, all->count, all->capacity) = added;

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "proto/record/definition.h"
 #include "proto/record/parameters.h"
 
@@ -29,4 +31,20 @@ enum parameters_use parameters_judge(const struct definition *step, const char *
         if (parameters_has_name(entry, step->environment[i].key))
             return refuse(REASON_PARAMETER_UNDECLARED, step->environment[i].key, ret_reason);
     return PARAMETERS_UNUSED;
+}
+
+bool parameters_concern(const struct parameter_set *set, const struct definition *step)
+{
+    const bool is_overridden = parameters_override(set, step);
+    for (size_t i = 0; i < set->count; i++)
+        if (parameters_judge(step, set->values[i], is_overridden, &(struct reason){0}) != PARAMETERS_UNUSED)
+            return true;
+    return false;
+}
+
+bool parameters_may_read(const struct authority_log *log, const struct node_id *definer,
+                         const char *namespace_name)
+{
+    const struct scope *scope = permission_find_scope(log, definer);
+    return scope && scope_has_namespace(scope, namespace_name);
 }

@@ -5,7 +5,10 @@
 
 #include "proto/reason/reason.h"
 
+struct authority_log;
 struct definition;
+struct node_id;
+struct parameter_set;
 
 enum parameters_use {
     PARAMETERS_TAKEN,
@@ -15,5 +18,10 @@ enum parameters_use {
 // Decides on the entry "NAME=VALUE". Writes the reason only for a refusal.
 enum parameters_use parameters_judge(const struct definition *step, const char *entry, bool is_overridden,
                                      struct reason *ret_reason);
+// Returns true if the step would take or refuse one of the values.
+bool parameters_concern(const struct parameter_set *set, const struct definition *step);
+// Returns true if the jobs that `definer` has signed may get the values of a chain in this namespace.
+bool parameters_may_read(const struct authority_log *log, const struct node_id *definer,
+                         const char *namespace_name);
 
 #endif

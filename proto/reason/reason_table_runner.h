@@ -43,6 +43,9 @@
         "the chain's parameters are not signed by an operator or a gateway of this fleet; start the " \
         "chain again with `katydid run`") \
     ROW(PARAMETERS_NOT_PERMITTED, OTHER, "the key that set the chain's parameters may not do so: {error}") \
+    ROW(PARAMETERS_WITHHELD, OTHER, \
+        "the chain's parameters stop at a job whose key has no rights in the chain's namespace; give " \
+        "them with `katydid run --param`") \
     ROW(PARAMETERS_EXPIRED, OTHER, \
         "the chain's variables were signed over 30 days ago; `katydid retry` signs them again") \
     ROW(INPUT_MISSING, OTHER, "input {variable}: {job:job} wrote no value for {key} to $KATYDID_OUTPUT") \

@@ -88,10 +88,36 @@ bool parameters_are_for(const struct parameter_set *set, const struct ledger_roo
     return !set->until_ms && set->from_ms == root->time_ms;
 }
 
+void parameters_redact(const struct parameter_set *set, struct buffer *out)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, tag = {0};
+    const char *names[LIMIT_PARAMETER_COUNT_MAX];
+    struct parameter_set redacted = *set;
+    redacted.values = names;
+    arena_allow(&arena, PARAMETERS_SIZE_MAX);
+    for (size_t i = 0; i < set->count; i++)
+        names[i] = arena_text(&arena, bytes_of(set->values[i], strcspn(set->values[i], "=") + 1));
+    codec_encode(&SET, &redacted, &body);
+    struct envelope envelope = {
+        .kind = PARAMETERS_ENVELOPE, .version = ENVELOPE_VERSION, .body = buffer_view(&body)};
+    buffer_add_u64(&tag, parameters_tag(set->envelope.raw)); // covers the signature, so it confirms no guess
+    memcpy(envelope.signature.b, tag.data, tag.size);
+    envelope_write(&envelope, out);
+}
+
+bool parameters_is_redacted(struct bytes record)
+{
+    struct envelope envelope;
+    return !envelope_parse(record, &envelope) && node_id_is_zero(&envelope.signer);
+}
+
 uint64_t parameters_tag(struct bytes record)
 {
     if (!record.size)
         return 0;
+    if (parameters_is_redacted(record))
+        return bytes_load(record.data + ENVELOPE_SIGNATURE_OFFSET, sizeof(uint64_t)) | 1;
     const struct hash hash = hash_tagged("katydid-parameters-1", record);
     return bytes_load(hash.b, sizeof(uint64_t)) | 1;
 }

@@ -3,6 +3,9 @@
 // Whoever begins a chain signs its values as a parameter set, inside the run request or event. The set has a
 // signature of its own, because workers run later steps and must not see the rest of that record. The root of
 // every run in the chain has the set's tag, and the run's records hold a copy (ledger_records.h).
+//
+// The records of a job that may not read the values hold a redacted set instead. That has the same tag and
+// names, but no values and no signer, so later steps can tell whether they lack something.
 #ifndef PROTO_RECORD_PARAMETERS_H
 #define PROTO_RECORD_PARAMETERS_H
 
@@ -62,6 +65,8 @@ bool parameters_open_own(struct bytes record, const struct node_id *signer, bool
 void parameters_bind(struct bytes record, int64_t from_ms, int64_t until_ms,
                      const struct envelope_signer *signer, struct buffer *out);
 bool parameters_are_for(const struct parameter_set *set, const struct ledger_root *root);
+void parameters_redact(const struct parameter_set *set, struct buffer *out); // `set` must have been opened
+bool parameters_is_redacted(struct bytes record);
 // Returns a hash of a signed set, which is 0 only if `record` is empty.
 uint64_t parameters_tag(struct bytes record);
 

@@ -59,6 +59,28 @@ static int open_result(struct check *check, const struct proofs_result *result, 
     return 0;
 }
 
+static bool is_withheld(const struct check *check, const struct parameter_set *set)
+{
+    return parameters_is_redacted(set->envelope.raw) ||
+           !parameters_may_read(&check->context->verified->authority, &check->entry->signer,
+                                set->namespace_name);
+}
+
+// Withheld values are not compared, or the outcome would confirm a guess. They must be of the same chain run.
+static bool includes(const struct check *check, const struct parameter_set *set,
+                     const struct parameter_set *other)
+{
+    const bool is_blind = is_withheld(check, set) || is_withheld(check, other);
+    const struct ledger_root *root = &check->upstream_root;
+    if (parameters_tag(set->envelope.raw) == parameters_tag(other->envelope.raw) || !other->count)
+        return true;
+    for (size_t i = 0; i < other->count; i++)
+        if (!is_among(other->values[i], strcspn(other->values[i], is_blind ? "=" : "") + 1, set->values,
+                      set->count))
+            return false;
+    return !is_blind || (parameters_are_for(set, root) && parameters_are_for(other, root));
+}
+
 // Opens the set that the run passes on (completions_derive_root), which must have the values of all the
 // others.
 static int open_upstream(struct check *check, struct parameter_set *set)
@@ -74,9 +96,11 @@ static int open_upstream(struct check *check, struct parameter_set *set)
         struct parameter_set other = {0};
         if (results[i] != giver && open_result(check, results[i], &other))
             return CHECK_DENIED;
-        for (size_t k = 0; k < other.count; k++)
-            if (!is_among(other.values[k], strlen(other.values[k]) + 1, set->values, set->count))
-                return check_deny(check, REASON_PARAMETERS_DIFFER);
+        if (!includes(check, set, &other))
+            return check_deny(check, REASON_PARAMETERS_DIFFER);
+        if (parameters_is_redacted(set->envelope.raw) &&
+            parameters_tag(other.envelope.raw) == giver->upstream.root.parameters)
+            *set = other;
     }
     return 0;
 }
@@ -147,12 +171,11 @@ int check_parameters(struct check *check)
     if (outcome || !set.count)
         return outcome;
     const bool is_overridden = parameters_override(&set, &check->definition);
-    bool is_used = false;
-    for (size_t i = 0; i < set.count; i++)
-        is_used |= parameters_judge(&check->definition, set.values[i], is_overridden, &(struct reason){0}) !=
-                   PARAMETERS_UNUSED;
-    if (!is_used) // so a revocation does not stop a job that only reports failures
+    // Neither a revocation nor a namespace stops a job that only reports failures.
+    if (!parameters_concern(&set, &check->definition))
         return 0;
+    if (is_withheld(check, &set))
+        return check_deny(check, REASON_PARAMETERS_WITHHELD);
     const bool is_operator =
         authority_log_find_operator(&check->context->verified->authority, &set.envelope.signer) != NULL;
     if (verify_signature(check, &set, is_operator) ||

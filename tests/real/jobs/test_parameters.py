@@ -140,6 +140,32 @@ class Parameters(fleet_case.FleetCase):
         self.step("lab/veto", *guest, "--after", "*", "--param", "TAG=y", "--param-values", "TAG=y")
         self.assertIn("lab/veto will not start", self.node.run("run", "a", "--param", "TAG=x", "--chain").stderr)
 
+    def test_values_stop_at_a_key_of_another_namespace(self):
+        guest = ("--operator", self.node.operator("guest", "--namespace", "lab"))
+        self.step("a", "--event", "go", *DECLARED)
+        self.step("lab/thief", *guest, "--after", "main/a", *DECLARED)
+        self.step("lab/listener", *guest, "--event", "main/go", *DECLARED)
+        self.step("lab/plain", *guest, "--after", "main/a")
+        self.step("lab/next", *guest, "--after", "lab/plain")
+        self.step("behind", "--after", "lab/plain", *DECLARED)
+        self.step("join", "--after", "a", "--after", "lab/plain", *DECLARED)
+        self.step("lab/own", "--after", "join", *DECLARED)
+        self.step("lab/late", *guest, "--after", "lab/own", *DECLARED)
+        self.node.run("pause", "lab/own")
+        self.node.run("emit", "go", "--param", "TAG=marker")
+        self.ended("lab/own", "skipped")
+        self.node.run("resume", "lab/own")
+        self.node.run("retry", "lab/own")
+        self.expect("a prod marker", "lab/plain", "lab/next", "join prod marker", "lab/own prod marker")
+        for job in "lab/thief", "lab/listener", "lab/late", "behind":
+            self.assertEqual(self.ended(job, "denied")["reason_code"], "parameters_withheld")
+        for job in "lab/thief", "lab/listener", "lab/plain", "lab/next":
+            self.assertFalse(self.node.ask("why", job)["params"])
+        self.node.run("retry", "lab/thief", status=fleet.FAILED)
+        self.node.run(*guest, "retry", "lab/next", "--again")
+        self.node.run("retry", "behind")
+        self.expect("lab/next", "behind prod marker")
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -86,7 +86,8 @@ static void add_inputs(struct search *search, const struct control_run *row)
 static void add_parameters(struct search *search, const struct control_run *row, json_t *list)
 {
     struct parameter_set set;
-    if (!result_fetch_parameters(search->client, row, &search->arena, &set))
+    if (!result_fetch_parameters(search->client, row, &search->arena, &set) ||
+        parameters_is_redacted(set.envelope.raw))
         return;
     for (size_t i = 0; i < set.count; i++) {
         const size_t size = strcspn(set.values[i], "=");

@@ -17,7 +17,7 @@
 struct step {
     const char *name; // "namespace/name"
     const struct definition *definition;
-    bool is_foreign; // its key has no rights in the chain's namespace, so it cannot prevent the run
+    bool is_foreign; // its key has no rights in the chain's namespace, so it gets no values and has no veto
 };
 
 struct chain {
@@ -55,9 +55,9 @@ static void make_step(struct chain *chain, size_t index)
 
 static void add_job(struct chain *chain, const struct job_view *view, bool is_first)
 {
-    const struct scope *scope = permission_find_scope(&chain->session->trust.log, &view->signed_.signer_id);
     const bool is_foreign =
-        view->signed_.permission != PERMISSION_GRANTED || !scope_has_namespace(scope, chain->namespace_name);
+        view->signed_.permission != PERMISSION_GRANTED ||
+        !parameters_may_read(&chain->session->trust.log, &view->signed_.signer_id, chain->namespace_name);
     *APPEND(chain->jobs, chain->count, chain->capacity) = (struct step){
         arena_text(chain->arena, bytes_of_text(view->job)), job_view_copy(view, chain->arena), is_foreign};
     if (is_first)
@@ -181,9 +181,9 @@ static int check_step(const struct chain *chain, const struct step *step, bool i
         const char *entry = chain->set.values[i];
         struct reason reason;
         const enum parameters_use use = parameters_judge(step->definition, entry, is_overridden, &reason);
-        if (use == PARAMETERS_REFUSED && step->is_foreign)
+        if (use != PARAMETERS_UNUSED && step->is_foreign)
             print_notice("%s will not start: %s", name_short_job(step->name),
-                         reason_text(reason.packed).text);
+                         reason_text(REASON_CONST(PARAMETERS_WITHHELD)).text);
         else if (use == PARAMETERS_REFUSED)
             return print_failure("%s: %s", name_short_job(step->name), reason_text(reason.packed).text);
         if (use == PARAMETERS_UNUSED)
@@ -281,8 +281,18 @@ int chain_values_for_event(struct session *session, struct arena *arena, struct 
 int chain_values_for_retry(struct session *session, const struct parameter_set *old, struct arena *arena,
                            struct run_request *request)
 {
+    // The values stay in their namespace, also if the step is in another.
+    const bool stays =
+        parameters_may_read(&session->trust.log, &session->signer.operator_->id, old->namespace_name);
     CLEANUP(chain_deinit)
-    struct chain chain = {session, arena, request->namespace_name, .old = old, .set = *old};
+    struct chain chain = {session, arena, stays ? old->namespace_name : request->namespace_name, .old = old,
+                          .set = *old};
     RETURN_IF_ERROR(find_steps(&chain));
-    return sign_values(&chain, &request->parameters);
+    if (!parameters_is_redacted(old->envelope.raw))
+        return sign_values(&chain, &request->parameters);
+    for (size_t i = 0; i < chain.step_count; i++)
+        if (parameters_concern(old, chain.jobs[i].definition))
+            return print_failure("%s: %s", name_short_job(chain.jobs[i].name),
+                                 reason_text(REASON_CONST(PARAMETERS_WITHHELD)).text);
+    return COMMAND_DONE;
 }

@@ -72,6 +72,7 @@ int retry_parameters_copy(struct repeat *repeat)
                              repeat->job, repeat->job);
     for (size_t i = 0; i < set.count; i++)
         buffer_add_format(&text, "  parameter %s\n", set.values[i]);
-    RETURN_IF_ERROR(pass_set(repeat, &set, buffer_view(&text)));
+    if (!parameters_is_redacted(set.envelope.raw)) // nothing of such a set is signed
+        RETURN_IF_ERROR(pass_set(repeat, &set, buffer_view(&text)));
     return chain_values_for_retry(&repeat->session, &set, &repeat->arena, &repeat->request);
 }

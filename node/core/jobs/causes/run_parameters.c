@@ -10,6 +10,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/ledger/kept_sets.h"
+#include "node/ledger/parameters_use.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/record/parameters.h"
 
@@ -65,37 +66,67 @@ void run_parameters_keep(const struct jobs *jobs, const struct event_row *row)
         attempts_keep_set(&job->attempts, row_parameters(row));
 }
 
-// Returns a copy in `copies` of the set with this tag, or nothing.
-static struct bytes copy_set(const struct trigger_sources *sources, const struct ledger_occurrence *run,
-                             uint64_t tag, struct arena *copies)
+// Returns the set with this tag, or else its redacted form, or nothing.
+static struct bytes find_set(const struct trigger_sources *sources, const struct job *job,
+                             const struct hash *cause, uint64_t tag, struct arena *arena)
 {
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct job *job = tag ? jobs_find(sources->jobs, run->job) : NULL;
-    if (!job || jobs_is_task(job, &run->target))
-        return (struct bytes){0};
     struct bytes set = kept_sets_find(job->attempts.sets, tag);
     if (!set.size)
-        set = find_in_cause(sources, &run->cause, &arena);
-    for (size_t i = sources->completions.count; !set.size && i-- > 0;)
-        if (sources->completions.items[i]->result.root.parameters == tag)
-            set = find_in_completion(sources->completions.items[i], &arena);
-    attempts_keep_set(&job->attempts, set);
-    return bytes_of(arena_keep(copies, set.data, set.size), set.size);
+        set = find_in_cause(sources, cause, arena);
+    bool is_whole = set.size && !parameters_is_redacted(set);
+    for (size_t i = sources->completions.count; !is_whole && i-- > 0;) {
+        if (sources->completions.items[i]->result.root.parameters != tag)
+            continue;
+        CLEANUP(arena_deinit) struct arena scratch = {0};
+        const struct bytes found = find_in_completion(sources->completions.items[i], &scratch);
+        if (parameters_tag(found) != tag || (set.size && parameters_is_redacted(found)))
+            continue;
+        set = bytes_of(arena_keep(arena, found.data, found.size), found.size);
+        is_whole = !parameters_is_redacted(set);
+    }
+    return set;
+}
+
+// Returns a copy in `copies` of what the run's records may hold of the set with this tag. If that is not all,
+// clears `cause_record`, which has the set too.
+static struct bytes copy_set(const struct trigger_sources *sources, const struct ledger_occurrence *run,
+                             uint64_t tag, struct bytes *cause_record, struct arena *copies)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer redacted = {0};
+    struct job *job = tag ? jobs_find(sources->jobs, run->job) : NULL;
+    if (!job)
+        return (struct bytes){0};
+    struct bytes record = find_set(sources, job, &run->cause, tag, &arena);
+    struct parameter_set set;
+    attempts_keep_set(&job->attempts, record);
+    if (parameters_open(record, &arena, &set) &&
+        !parameters_may_read(&sources->self->authority, &job->spec.signer, set.namespace_name)) {
+        parameters_redact(&set, &redacted);
+        record = buffer_view(&redacted);
+        *cause_record = (struct bytes){0};
+    }
+    if (jobs_is_task(job, &run->target))
+        return (struct bytes){0};
+    return bytes_of(arena_keep(copies, record.data, record.size), record.size);
 }
 
 void run_parameters_attach(const struct trigger_sources *sources, struct ledger_writer *writer)
 {
     for (size_t i = 0; i < writer->claim_count; i++) {
         struct ledger_claim *item = &writer->claims[i];
-        item->parameters = copy_set(sources, &item->occurrence, item->root.parameters, &writer->copies);
+        item->parameters =
+            copy_set(sources, &item->occurrence, item->root.parameters, &item->cause_record, &writer->copies);
     }
     for (size_t i = 0; i < writer->result_count; i++) {
         struct ledger_result *item = &writer->results[i];
-        item->parameters = copy_set(sources, &item->occurrence, item->root.parameters, &writer->copies);
+        item->parameters =
+            copy_set(sources, &item->occurrence, item->root.parameters, &item->cause_record, &writer->copies);
     }
     for (size_t i = 0; i < writer->skip_count; i++) {
         struct ledger_skip *item = &writer->skips[i];
-        item->parameters = copy_set(sources, &item->occurrence, item->root.parameters, &writer->copies);
+        item->parameters =
+            copy_set(sources, &item->occurrence, item->root.parameters, &item->cause_record, &writer->copies);
     }
 }
 
@@ -103,6 +134,6 @@ void run_parameters_prove(struct trigger_sources *sources, const struct completi
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope set;
-    if (!envelope_parse(find_in_completion(item, &arena), &set))
+    if (!envelope_parse(find_in_completion(item, &arena), &set) && !node_id_is_zero(&set.signer))
         runner_feed_node(sources->self, &set.signer);
 }
