@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
+#include "proto/record/parameters.h"
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
 
@@ -109,6 +110,7 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     struct removal removal;
     struct node_record node;
     struct invite invite;
+    struct parameter_set set;
     switch (entry->envelope.kind) {
     case ENVELOPE_DEFINITION:
         return read_definition(entry, &arena, redacted);
@@ -144,6 +146,12 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
         entry->urgency = invite.uses ? AUDIT_WORK : AUDIT_REVOCATION;
         entry->stamp = stamp_of_wall_ms(invite.made_ms);
         return true;
+    case PARAMETERS_ENVELOPE:
+        if (!parameters_open(entry->envelope.raw, &arena, &set))
+            return false;
+        entry->class = AUDIT_COMMANDS;
+        entry->stamp = set.stamp;
+        return set.overridden.size > 0;
     default:
         return false;
     }

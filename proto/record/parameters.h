@@ -16,7 +16,7 @@
 struct definition;
 struct ledger_root;
 
-// No record with this kind travels alone.
+// No record with this kind travels alone, except as an entry of the audit log.
 #define PARAMETERS_ENVELOPE ((enum envelope_kind)0x25)
 // How long after its stamp a set may override. Until then, a node that can forge an upstream result can
 // replay it.

@@ -53,6 +53,7 @@ int attacker_sign_node(int argc, char **argv);
 int attacker_sign_admission(int argc, char **argv);
 // `sign-run FILE DIR ok|self-paused JOB DUE_MS`: writes a result or a skip record of the job's first
 // schedule, signed by the node in DIR.
+// With a further argument `-`, the result has the parameter set from standard input.
 int attacker_sign_run(int argc, char **argv);
 // `put DIR FILE...`: submits each record through DIR/control without client-side checks and prints the reply.
 int attacker_put(int argc, char **argv);

@@ -9,9 +9,11 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
+#include "proto/record/parameters.h"
 #include "tests/real/attacker/attacker.h"
 
-static void encode_success(const struct ledger_occurrence *of, const struct node_id *self, struct buffer *out)
+static void encode_success(const struct ledger_occurrence *of, const struct node_id *self, struct bytes set,
+                           struct buffer *out)
 {
     const struct occurrence_id id = occurrence_id_of(of);
     const struct ledger_result result = {.occurrence = *of,
@@ -23,6 +25,8 @@ static void encode_success(const struct ledger_occurrence *of, const struct node
                                          .ended_ms = clock_wall_ms(),
                                          .count = 1,
                                          .generation = 1,
+                                         .root.parameters = parameters_tag(set),
+                                         .parameters = set,
                                          .definition = {{1}}};
     ledger_results_encode(&result, 1, out);
 }
@@ -41,7 +45,8 @@ static void encode_self_pause(const struct ledger_occurrence *of, struct buffer 
 
 int attacker_sign_run(int argc, char **argv)
 {
-    (void)argc;
+    uint8_t set[LIMIT_PARAMETER_SET_SIZE_MAX];
+    const size_t set_size = argc > 5 ? fread(set, 1, sizeof set, stdin) : 0;
     struct agent_keys keys;
     char net[4096];
     snprintf(net, sizeof net, "%s/net", argv[1]);
@@ -58,7 +63,7 @@ int attacker_sign_run(int argc, char **argv)
     CLEANUP(buffer_deinit) struct buffer body = {0};
     CLEANUP(buffer_deinit) struct buffer envelope = {0};
     if (is_success)
-        encode_success(&of, &self, &body);
+        encode_success(&of, &self, bytes_of(set, set_size), &body);
     else
         encode_self_pause(&of, &body);
     (void)envelope_sign(&signer, is_success ? ENVELOPE_RESULT : ENVELOPE_SKIP, buffer_view(&body), &envelope);

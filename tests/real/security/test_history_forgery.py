@@ -3,12 +3,14 @@ import contextlib
 import hashlib
 import os
 import pathlib
+import subprocess
 import time
 
 import control
 import fleet
 import fleet_case
 import needs
+import network
 import store_files
 
 DEFINITION, PAUSE, DELETE, REQUEST = 0x20, 0x21, 0x22, 0x23  # the field numbers below are those of proto/record/*.proto
@@ -150,6 +152,22 @@ class Forgery(fleet_case.FleetCase):
         self.node.run("run", "a", "--chain", status=fleet.FAILED)
         self.node.run("retry", "b")
         self.assertRegex(self.rows("b", "detail")[-1], "2 items in list [0-9a-f]{64}")
+
+    @needs.attacker
+    def test_variables_without_a_request_are_listed(self):
+        stolen, path = self.fleet.join("stolen", self.node), self.fleet.path("record")
+        stolen.stop()
+        self.node.add("a", "--at", "in 9h", "--", "true")
+        self.node.add("b", "--after", "a", "--node", "one", "--", "printenv", "INJECTED")
+        step = hashlib.blake2b(b"katydid-step-1\0main/b", digest_size=32).digest()[:8]
+        values, _ = self.sign(PARAMETERS, {1: b"main", 3: 1, 4: b"INJECTED=x", 5: step}, 2)
+        for arguments in (("sign-run", path, stolen.directory, "ok", "main/a", str(int(time.time() * 1000)), "-"),
+                          ("push", stolen.directory, f"{self.node.address}:{network.PORT}", path)):
+            subprocess.run([fleet.ATTACKER, *arguments], input=values, capture_output=True, timeout=120, check=True)
+        fleet.wait_until(lambda: any(row["outcome"] == "ok" for row in self.node.runs("b", status=None)), 30, "b has the variable")
+        self.node.run("expel", "stolen")
+        rows = [row for row in self.node.ask("history")["changes"] if "INJECTED=x" in row["detail"]]
+        self.assertEqual([(row["action"], row["verified"]) for row in rows], [("override", True)])
 
 
 if __name__ == "__main__":

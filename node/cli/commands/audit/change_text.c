@@ -330,6 +330,15 @@ static void describe_removal(const struct change *change, struct change_text *ou
         set_subject(out, removal.namespace_name, removal.name);
 }
 
+static void describe_override(const struct change *change, struct change_text *out)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct parameter_set set;
+    out->action = "override";
+    if (parameters_open(change->entry.envelope.raw, &arena, &set))
+        say_words(out, "steps of a chain with ", set.values, set.count);
+}
+
 // --- the fleet ---
 
 static void describe_secret(const struct change *change, struct change_text *out)
@@ -386,6 +395,9 @@ int change_text_of(struct change_list *list, const struct change *change, struct
         break;
     case ENVELOPE_DELETE:
         describe_removal(change, out);
+        break;
+    case PARAMETERS_ENVELOPE:
+        describe_override(change, out);
         break;
     case ENVELOPE_SECRET:
         describe_secret(change, out);

@@ -1,6 +1,7 @@
 #include "node/core/jobs/causes/run_parameters.h"
 
 #include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/table_record.h"
 #include "node/core/event.h"
@@ -66,6 +67,28 @@ void run_parameters_keep(const struct jobs *jobs, const struct event_row *row)
         attempts_keep_set(&job->attempts, row_parameters(row));
 }
 
+void run_parameters_audit(struct self *self, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct parameter_set set;
+    struct record_id id;
+    char hash[2 * HASH_SIZE + 1];
+    if (!record.size || verified_records_has(&self->verified, record) ||
+        !parameters_open(record, &arena, &set) || !set.overridden.size)
+        return;
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(&self->authority, &set.envelope.signer);
+    if (!signer || envelope_verify(&set.envelope, &self->fleet, &signer->key, &id))
+        return;
+    verified_records_add(&self->verified, record);
+    outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
+                                                       .stamp = stamp_of_wall_ms(self->wall_ms),
+                                                       .envelope = record});
+    hex_encode(&id, HASH_SIZE, hash);
+    outbox_notice(&self->outbox, EFFECT_INFO, "audit: record %.32s: %s set variables for a chain in %s", hash,
+                  signer->name, set.namespace_name);
+}
+
 // Returns the set with this tag, or else its redacted form, or nothing.
 static struct bytes find_set(const struct trigger_sources *sources, const struct job *job,
                              const struct hash *cause, uint64_t tag, struct arena *arena)
@@ -99,6 +122,7 @@ static struct bytes copy_set(const struct trigger_sources *sources, const struct
         return (struct bytes){0};
     struct bytes record = find_set(sources, job, &run->cause, tag, &arena);
     struct parameter_set set;
+    run_parameters_audit(sources->self, record);
     attempts_keep_set(&job->attempts, record);
     if (parameters_open(record, &arena, &set) &&
         !parameters_may_read(&sources->self->authority, &job->spec.signer, set.namespace_name)) {

@@ -13,6 +13,7 @@ struct event_row;
 struct jobs;
 struct join_key;
 struct ledger_writer;
+struct self;
 struct trigger_sources;
 
 // Returns the tag of the set in the run request or event that has caused the run, or 0.
@@ -23,6 +24,9 @@ void run_parameters_note_part(struct join_key *key, struct bytes proof);
 void run_parameters_keep(const struct jobs *jobs, const struct event_row *row);
 // Gives each item that is about to be signed the set that its root names.
 void run_parameters_attach(const struct trigger_sources *sources, struct ledger_writer *writer);
+// Adds a set to the audit log and the agent's log if it overrides steps. A node can put one into a result
+// without any run request, and its values are as powerful as a command.
+void run_parameters_audit(struct self *self, struct bytes record);
 // Sends the runner the records of the gateway that has signed the item's set, if any.
 void run_parameters_prove(struct trigger_sources *sources, const struct completions_item *item);
 

@@ -13,6 +13,7 @@
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/open_joins.h"
+#include "node/core/jobs/causes/run_parameters.h"
 #include "node/core/jobs/causes/stored_joins.h"
 #include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/job/job_outcomes.h"
@@ -519,6 +520,8 @@ static void note_untracked(struct ingest *ingest, const struct event_row *row)
 void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source)
 {
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
+    if (ingest->self->is_ready && row_occurrence(row))
+        run_parameters_audit(ingest->self, row_parameters(row));
     // Treat a record as our own only if it is being loaded from our disk. A peer may send back a record that
     // we wrote while our clock was wrong and have since withdrawn.
     bool is_from_disk = !ingest->self->is_ready && is_self(ingest, &row->signer);
