@@ -37,6 +37,7 @@ static const struct codec_field SET_FIELDS[] = {
     CODEC_BYTES(5, struct parameter_set, overridden, (PARAMETERS_STEP_COUNT_MAX * STEP_SIZE)),
     CODEC_INSTANT(6, struct parameter_set, from_ms),
     CODEC_INSTANT(7, struct parameter_set, until_ms),
+    CODEC_TEXT_OR_NULL(8, struct parameter_set, first_job, LIMIT_NAME_SIZE_MAX),
 };
 static const struct codec_record SET = {CODEC_ROWS(SET_FIELDS, struct parameter_set),
                                         .descriptor = &katydid__parameters__parameter_set__descriptor,
@@ -67,7 +68,7 @@ bool parameters_open_own(struct bytes record, const struct node_id *signer, bool
            !(is_event && ret_set->overridden.size);
 }
 
-void parameters_bind(struct bytes record, int64_t from_ms, int64_t until_ms,
+void parameters_bind(struct bytes record, const struct parameter_set *times,
                      const struct envelope_signer *signer, struct buffer *out)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -76,8 +77,9 @@ void parameters_bind(struct bytes record, int64_t from_ms, int64_t until_ms,
         buffer_add(out, record.data, record.size);
         return;
     }
-    set.from_ms = from_ms;
-    set.until_ms = until_ms;
+    set.stamp = times->stamp;
+    set.from_ms = times->from_ms;
+    set.until_ms = times->until_ms;
     parameters_sign(&set, signer, out);
 }
 

@@ -49,6 +49,7 @@ struct parameter_set {
     // The chain runs that the set is for: those with a due time in this range or, if `until_ms` is 0, the one
     // whose request or event has the time `from_ms`
     int64_t from_ms, until_ms;
+    const char *first_job;    // in that namespace, if a manual run began the chain; otherwise NULL
     struct envelope envelope; // set by parameters_open(), and points into its input
 };
 
@@ -61,8 +62,9 @@ bool parameters_open(struct bytes record, struct arena *arena, struct parameter_
 // set of another. That of an event may override no step, because the history of changes has no events.
 bool parameters_open_own(struct bytes record, const struct node_id *signer, bool is_event,
                          struct arena *arena, struct parameter_set *ret_set) WARN_UNUSED;
-// Signs the set in `record` again for these chain runs, and appends it to `out`. `record` may be empty.
-void parameters_bind(struct bytes record, int64_t from_ms, int64_t until_ms,
+// Signs the set in `record` again with the stamp and range of `times`, and appends it to `out`.
+// `record` may be empty.
+void parameters_bind(struct bytes record, const struct parameter_set *times,
                      const struct envelope_signer *signer, struct buffer *out);
 bool parameters_are_for(const struct parameter_set *set, const struct ledger_root *root);
 void parameters_redact(const struct parameter_set *set, struct buffer *out); // `set` must have been opened

@@ -213,6 +213,16 @@ class Retry(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(node.ended("job", "failed")) == 3, 30, "the event's chain has ended")
         self.assertIn("TO=event", node.run("retry", "job").stdout)
 
+    def test_variables_of_an_older_chain_run_need_confirmation(self):
+        node = self.node
+        node.add("first", "--", "true")
+        node.add("job", "--after", "first", "--", "false")
+        node.run("run", "first", "--env", "TO=old", "--chain", status=fleet.FAILED)
+        [old] = node.ended("job", "failed")
+        node.run("run", "first", "--env", "TO=new", "--chain", status=fleet.FAILED)
+        self.assertIn("--accept", node.run("retry", old["run"], status=fleet.FAILED).stderr)
+        self.assertIn("TO=new", node.run("retry", "job").stdout)
+
 
 if __name__ == "__main__":
     fleet_case.main()

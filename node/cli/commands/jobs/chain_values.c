@@ -236,8 +236,9 @@ static int sign_values(const struct chain *chain, struct bytes *ret_record)
 int chain_values_for_run(struct session *session, struct arena *arena, struct run_request *request)
 {
     CLEANUP(chain_deinit)
-    struct chain chain = {session, arena, request->namespace_name,
-                          .set = {.values = request->variables, .count = request->variable_count}};
+    struct chain chain = {
+        session, arena, request->namespace_name,
+        .set = {.values = request->variables, .count = request->variable_count, .first_job = request->name}};
     size_t declared_count = 0;
     if (!chain.set.count)
         return COMMAND_DONE;

@@ -42,6 +42,10 @@ static int pass_set(struct repeat *repeat, const struct parameter_set *set, stru
     origin.is_outdated =
         old->stamp && set->overridden.size &&
         old->stamp < seen_get(session->trust.seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
+    origin.is_outdated |=
+        set->overridden.size && set->first_job &&
+        set->stamp <
+            seen_get(session->trust.seen, seen_key(SEEN_MANUAL_RUN, set->namespace_name, set->first_job));
     // No runner would take these any more, and the agent has chosen them.
     origin.is_unproven =
         set->overridden.size && clock_wall_ms() > stamp_wall_ms(set->stamp) + PARAMETERS_OVERRIDE_MS;

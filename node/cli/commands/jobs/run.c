@@ -45,14 +45,15 @@ struct record_id run_request_sign(struct session *session, struct run_request *r
     request->stamp = sign_stamp(&session->signer);
     CLEANUP(buffer_deinit) struct buffer bound = {0};
     const struct bytes unbound = request->parameters;
-    int64_t from_ms = request->from_ms, until_ms = request->until_ms;
+    struct parameter_set times = {
+        .stamp = request->stamp, .from_ms = request->from_ms, .until_ms = request->until_ms};
     if (run_request_is_retry(request)) {
-        from_ms = request->root.time_ms;
-        until_ms = ledger_root_is_calendar(&request->root) ? from_ms : 0;
-    } else if (!until_ms) {
-        from_ms = MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms);
+        times.from_ms = request->root.time_ms;
+        times.until_ms = ledger_root_is_calendar(&request->root) ? times.from_ms : 0;
+    } else if (!request->until_ms) {
+        times.from_ms = MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms);
     }
-    parameters_bind(unbound, from_ms, until_ms, &session->signer.key, &bound);
+    parameters_bind(unbound, &times, &session->signer.key, &bound);
     request->parameters = buffer_view(&bound);
     const struct record_id id = sign_run_request(&session->signer, request, session_add(session));
     request->parameters = unbound;

@@ -169,7 +169,8 @@ static void sign(struct inbox *inbox, const struct job *job, struct inbox_arriva
     if (event->is_webhook)
         number(inbox, arrival);
     event->expires_ms = stamp_wall_ms(event->stamp) + LIMIT_EVENT_MS_MAX;
-    parameters_bind(reader.rest, stamp_wall_ms(event->stamp), 0, &inbox->deliveries->self->signer, &set);
+    parameters_bind(reader.rest, &(struct parameter_set){.from_ms = stamp_wall_ms(event->stamp)},
+                    &inbox->deliveries->self->signer, &set);
     event->parameters = buffer_view(&set);
     event_record_encode(event, &body);
     event->data = event->parameters = (struct bytes){0};
