@@ -40,6 +40,66 @@ static int64_t decimal_of(struct bytes digits)
     return number;
 }
 
+static void load_meta(struct core *core, const char *key, struct bytes value)
+{
+    if (strcmp(key, "unpinned") == 0)
+        core->jobs.unpinned_ms = decimal_of(value);
+    else if (strcmp(key, COMPLETIONS_REWIRED_META) == 0)
+        core->sources.completions.rewired_ms = (int64_t)reader_u64(&(struct reader){.rest = value});
+    else if (strcmp(key, "unchained") == 0)
+        core->sources.completions.unchained_ms = decimal_of(value);
+    else if (strcmp(key, "drained") == 0)
+        core->self.drained = value.size > 0;
+    else if (strcmp(key, INQUIRY_UNCONFIRMED_META) == 0)
+        core->self.inquiries.unconfirmed.stamp = reader_u64(&(struct reader){.rest = value});
+    else if (strcmp(key, DATA_PROBLEM_EXPIRY_META) == 0)
+        data_problems_load_expiry(&core->ledger.contents, value);
+    else if (strncmp(key, WITNESS_META_PREFIX, strlen(WITNESS_META_PREFIX)) == 0)
+        witness_load(&core->jobs, key);
+    else if (strcmp(key, API_DRAIN_META) == 0 && value.size == sizeof(uint64_t))
+        core->self.drain_request = bytes_load(value.data, sizeof(uint64_t));
+    else if (strncmp(key, "epoch/", 6) == 0)
+        takeover_load(&core->takeovers, key, value);
+    else if (strcmp(key, DELIVERY_META) == 0)
+        inbox_load(&core->sources.deliveries, value);
+    else if (strcmp(key, DELIVERY_CLAIMED_META) == 0)
+        delivery_runs_load(&core->sources.deliveries, value);
+    else if (strcmp(key, EFFECT_FILES_META) == 0)
+        keeper_add(&core->ledger.contents, value);
+    else if (strcmp(key, BACKLOG_META) == 0)
+        backlog_load(&core->schedule.backlogs, value);
+    else if (strncmp(key, WITHDRAWALS_META_PREFIX, strlen(WITHDRAWALS_META_PREFIX)) == 0)
+        withdrawals_load(&core->ingest, value);
+    else if (strcmp(key, AUDIT_META) == 0)
+        core->ledger.audit.is_kept = true;
+    else if (strncmp(key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
+        ensured_load(&core->sources, key, value);
+    else if (strcmp(key, REFUSED_RIVAL_META) == 0)
+        refused_load_rival(&core->ingest.refused, &core->self, value);
+    else if (strcmp(key, "boot") == 0)
+        sources_load(&core->sources, value);
+    else if (strncmp(key, "clock/", 6) == 0)
+        clock_load(&core->self, key, value);
+    else if (strcmp(key, CLONE_META) == 0)
+        clone_load(core, value);
+    else if (strncmp(key, "member/", 7) == 0)
+        fleet_load_member(&core->fleet, value);
+    else if (strncmp(key, CONTACT_META_PREFIX, strlen(CONTACT_META_PREFIX)) == 0)
+        contact_history_load(&core->fleet, key, value);
+    else if (strncmp(key, OPEN_META_PREFIX, strlen(OPEN_META_PREFIX)) == 0)
+        open_load(&core->jobs, key, value);
+    else if (strncmp(key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
+        voter_load(&core->voter, key, value);
+    else if (strncmp(key, SUMMARIES_META_PREFIX, strlen(SUMMARIES_META_PREFIX)) == 0)
+        summaries_load(&core->jobs, key, value);
+    else if (strncmp(key, LOST_META_PREFIX, strlen(LOST_META_PREFIX)) == 0)
+        lost_load(&core->jobs, key, value);
+    else if (strcmp(key, STORED_JOINS_OLD_META) == 0)
+        stored_joins_load_old(&core->sources, value);
+    else if (strncmp(key, STORED_JOINS_META_PREFIX, strlen(STORED_JOINS_META_PREFIX)) == 0)
+        stored_joins_load(&core->sources, value);
+}
+
 void stored_state_load(struct core *core, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RECORD) {
@@ -55,61 +115,6 @@ void stored_state_load(struct core *core, const struct event_row *row)
         verified_records_add(&core->self.verified, row->envelope);
     if (row->kind != EVENT_ROW_META)
         ledger_apply_row(&core->ingest, row);
-    else if (strcmp(row->is.meta.key, "unpinned") == 0)
-        core->jobs.unpinned_ms = decimal_of(row->is.meta.value);
-    else if (strcmp(row->is.meta.key, COMPLETIONS_REWIRED_META) == 0)
-        core->sources.completions.rewired_ms =
-            (int64_t)reader_u64(&(struct reader){.rest = row->is.meta.value});
-    else if (strcmp(row->is.meta.key, "unchained") == 0)
-        core->sources.completions.unchained_ms = decimal_of(row->is.meta.value);
-    else if (strcmp(row->is.meta.key, "drained") == 0)
-        core->self.drained = row->is.meta.value.size > 0;
-    else if (strcmp(row->is.meta.key, INQUIRY_UNCONFIRMED_META) == 0)
-        core->self.inquiries.unconfirmed.stamp = reader_u64(&(struct reader){.rest = row->is.meta.value});
-    else if (strcmp(row->is.meta.key, DATA_PROBLEM_EXPIRY_META) == 0)
-        data_problems_load_expiry(&core->ledger.contents, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, WITNESS_META_PREFIX, strlen(WITNESS_META_PREFIX)) == 0)
-        witness_load(&core->jobs, row->is.meta.key);
-    else if (strcmp(row->is.meta.key, API_DRAIN_META) == 0 && row->is.meta.value.size == sizeof(uint64_t))
-        core->self.drain_request = bytes_load(row->is.meta.value.data, sizeof(uint64_t));
-    else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)
-        takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, DELIVERY_META) == 0)
-        inbox_load(&core->sources.deliveries, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, DELIVERY_CLAIMED_META) == 0)
-        delivery_runs_load(&core->sources.deliveries, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, EFFECT_FILES_META) == 0)
-        keeper_add(&core->ledger.contents, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, BACKLOG_META) == 0)
-        backlog_load(&core->schedule.backlogs, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, WITHDRAWALS_META_PREFIX, strlen(WITHDRAWALS_META_PREFIX)) == 0)
-        withdrawals_load(&core->ingest, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, AUDIT_META) == 0)
-        core->ledger.audit.is_kept = true;
-    else if (strncmp(row->is.meta.key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
-        ensured_load(&core->sources, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, REFUSED_RIVAL_META) == 0)
-        refused_load_rival(&core->ingest.refused, &core->self, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, "boot") == 0)
-        sources_load(&core->sources, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, "clock/", 6) == 0)
-        clock_load(&core->self, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, CLONE_META) == 0)
-        clone_load(core, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, "member/", 7) == 0)
-        fleet_load_member(&core->fleet, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, CONTACT_META_PREFIX, strlen(CONTACT_META_PREFIX)) == 0)
-        contact_history_load(&core->fleet, row->is.meta.key, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, OPEN_META_PREFIX, strlen(OPEN_META_PREFIX)) == 0)
-        open_load(&core->jobs, row->is.meta.key, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
-        voter_load(&core->voter, row->is.meta.key, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, SUMMARIES_META_PREFIX, strlen(SUMMARIES_META_PREFIX)) == 0)
-        summaries_load(&core->jobs, row->is.meta.key, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, LOST_META_PREFIX, strlen(LOST_META_PREFIX)) == 0)
-        lost_load(&core->jobs, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, STORED_JOINS_OLD_META) == 0)
-        stored_joins_load_old(&core->sources, row->is.meta.value);
-    else if (strncmp(row->is.meta.key, STORED_JOINS_META_PREFIX, strlen(STORED_JOINS_META_PREFIX)) == 0)
-        stored_joins_load(&core->sources, row->is.meta.value);
+    else
+        load_meta(core, row->is.meta.key, row->is.meta.value);
 }

@@ -76,10 +76,7 @@ bool schedule_may_start(const struct schedule *schedule, const struct job *job);
 // Counts the job's due times that are running or queued, on any node. May stop at the job's concurrency
 // limit.
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
-// Returns true if a run of the job, or a serial chain run, is under way beside `other`, which has not
-// started.
-bool schedule_is_running(const struct schedule *schedule, const struct job *job,
-                         const struct attempts_key *other);
+
 // Returns false if the run or task is deferred (vote_deferral.h) and other runs keep the job busy.
 bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
                          const struct attempts_key *key);

@@ -138,6 +138,23 @@ static bool has_started(const struct attempts_row *run)
     return run && FIND_BY(run->attempts, run->attempt_count, has_started, &(bool){true});
 }
 
+// Returns true if a run of the job, or a serial chain run, is under way beside `other`, which has not
+// started.
+static bool is_running(const struct schedule *schedule, const struct job *job,
+                       const struct attempts_key *other)
+{
+    if (job->run_count || inquiry_has_open_chain(schedule->self, job->name))
+        return true;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *run = &job->attempts.items[i];
+        const struct attempt *open = run->skip ? NULL : attempts_open_attempt(run);
+        if (open && (open->running.number || attempts_find_fanout(run)) &&
+            run->key.due_ms <= schedule->self->wall_ms && attempts_key_compare(&run->key, other) != 0)
+            return true;
+    }
+    return false;
+}
+
 // For the first step of a chain, adds what the next steps need to know (causes/upstream_fan_in.h).
 static void write_skip(struct schedule *schedule, struct job *job, struct ledger_skip skip,
                        struct skip_options options)
@@ -152,7 +169,7 @@ static void write_skip(struct schedule *schedule, struct job *job, struct ledger
         reason_append(&reason, skip.reason);
         if (has_started(attempts_find(&job->attempts, &key)))
             reason_append(&reason, REASON_CONST(AFTER_START));
-        else if (reason_class(skip.reason) != REASON_CLASS_BUSY && schedule_is_running(schedule, job, &key))
+        else if (reason_class(skip.reason) != REASON_CLASS_BUSY && is_running(schedule, job, &key))
             reason_append(&reason, REASON_CONST(BESIDE_RUN));
         skip.reason = reason.packed;
     }

@@ -108,18 +108,6 @@ uint32_t schedule_count_active(const struct schedule *schedule, const struct job
                         definition_parallel_count(jobs_definition(schedule->jobs, job)));
 }
 
-bool schedule_is_running(const struct schedule *schedule, const struct job *job,
-                         const struct attempts_key *other)
-{
-    if (job->run_count || inquiry_has_open_chain(schedule->self, job->name))
-        return true;
-    for (size_t i = 0; i < job->attempts.count; i++)
-        if (attempts_key_compare(&job->attempts.items[i].key, other) != 0 &&
-            is_active_elsewhere(schedule, job, &job->attempts.items[i]))
-            return true;
-    return false;
-}
-
 bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
                          const struct attempts_key *key)
 {
