@@ -17,10 +17,28 @@ static bool is_compressed(struct bytes body)
     return body.size >= 4 && bytes_load(body.data, 4) == ZSTD_MAGICNUMBER;
 }
 
+// Returns true if a sample of the bytes is spread as evenly as encrypted or compressed data, but not more so,
+// as a counter would be. Counts the pairs of equal bytes (Friedman's index of coincidence).
+static bool looks_random(struct bytes data)
+{
+    enum {
+        RUN_COUNT = 32,
+        RUN_SIZE = 32,
+        SIZE = RUN_COUNT * RUN_SIZE,
+        EXPECTED = SIZE * (SIZE - 1) / 2 / 256
+    };
+    uint16_t counts[256] = {0};
+    size_t pair_count = 0;
+    for (size_t run = 0; data.size >= 8 * (size_t)SIZE && run < RUN_COUNT; run++)
+        for (size_t i = 0; i < RUN_SIZE; i++)
+            pair_count += counts[data.data[data.size / RUN_COUNT * run + i]]++;
+    return pair_count > EXPECTED - EXPECTED / 16 && pair_count < EXPECTED + EXPECTED / 16;
+}
+
 void compression_pack(struct bytes plain, struct buffer *out)
 {
-    if (plain.size >= PLAIN_SIZE_MIN) {
-        AUTO_FREE uint8_t *packed = base_alloc(plain.size, 1);
+    if (plain.size >= PLAIN_SIZE_MIN && !looks_random(plain)) {
+        AUTO_FREE uint8_t *packed = base_resize(NULL, plain.size, 1);
         size_t size = ZSTD_compress(packed, plain.size - 1, plain.data, plain.size, COMPRESSION_LEVEL);
         if (!ZSTD_isError(size)) {
             buffer_add(out, packed, size);
