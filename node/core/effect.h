@@ -62,7 +62,7 @@ enum effect_write_kind {
     // `after_ms`, and in `signer` the key that has attached the content, or zero.
     //
     // Reserves `size_bytes` in the share of `account`, if they fit. `value` has the hashes of the content
-    // that is in use.
+    // that is in use. Unless `record` is zero, this takes over the unfinished upload of that hash.
     EFFECT_WRITE_CONTENT,
     EFFECT_WRITE_CONTENT_COMPLETE, // notes that all chunks are stored
     // Keeps the content, which may be zero, in place of the job's earlier attachment. That is cached, unless
@@ -237,6 +237,7 @@ struct effect_query {
     bool failed;     // return only finished due times that never succeeded
     // First return a list row that says where the history ends (ledger/history_end.h), if any was pruned
     bool wants_end;
+    bool is_any_job;   // for EFFECT_QUERY_CHUNK
     bool is_collected; // for EFFECT_QUERY_CHUNK: only a part of files that a result of the job names
     bool
         skips_digests; // for EFFECT_QUERY_DIGESTS: find only the start of the history, and report it as empty

@@ -6,8 +6,9 @@
 #include <unistd.h>
 
 #include "node/os/process_log.h"
+#include "proto/base/sorted_array.h"
 
-enum { FRAME_HEADER_SIZE = 4, READ_SIZE = 16 * 1024 };
+enum { FRAME_HEADER_SIZE = 4, READ_SIZE = 4096 };
 
 // Limit on unsent events per subscriber. Event streams are endless, so a client that falls this far behind is
 // disconnected and must subscribe again.
@@ -29,7 +30,6 @@ struct control_client {
     bool is_busy;          // the core is processing a request from this client
     bool has_request;      // the core has received at least one request from this client
     size_t undrained_size; // bytes sent since the last EVENT_CONTROL_DRAINED
-    uint8_t memory[READ_SIZE];
 };
 
 static void client_free(uv_handle_t *idle)
@@ -106,7 +106,8 @@ static bool has_grant(const struct control_client *client, const char *job, cons
 
 static bool is_granted(const struct control_client *client, const struct control_request *request)
 {
-    if (request->kind != CONTROL_CONTENT || request->action == CONTROL_CONTENT_REPLICATE)
+    if (request->kind != CONTROL_CONTENT || request->action == CONTROL_CONTENT_REPLICATE ||
+        request->action > CONTROL_CONTENT_READ)
         return false;
     const bool may_read = has_grant(client, request->job, &request->content) ||
                           has_grant(client, request->job, &(struct content_ref){0});
@@ -136,7 +137,8 @@ static void submit_request(struct control_client *client, struct bytes message)
 // Dispatches the next complete request, unless one is still in flight.
 static void dispatch_next(struct control_client *client)
 {
-    if (client->is_busy || is_dropped(client) || client->input.size < FRAME_HEADER_SIZE)
+    if (client->is_busy || uv_is_active((uv_handle_t *)&client->idle) || is_dropped(client) ||
+        client->input.size < FRAME_HEADER_SIZE)
         return;
     size_t size = reader_u32(&(struct reader){.rest = buffer_view(&client->input)});
     if (size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
@@ -145,18 +147,25 @@ static void dispatch_next(struct control_client *client)
     }
     if (client->input.size - FRAME_HEADER_SIZE < size)
         return;
-    // Copy the message out of the buffer first: the client may be dropped while the core replies.
-    CLEANUP(buffer_deinit) struct buffer message = {0};
-    buffer_add(&message, client->input.data + FRAME_HEADER_SIZE, size);
-    buffer_drop_front(&client->input, FRAME_HEADER_SIZE + size);
-    submit_request(client, buffer_view(&message));
+    // Take the buffer away first: the client may be dropped while the core replies.
+    CLEANUP(buffer_deinit) struct buffer frames = client->input;
+    client->input = (struct buffer){0};
+    buffer_add(&client->input, frames.data + FRAME_HEADER_SIZE + size,
+               frames.size - FRAME_HEADER_SIZE - size);
+    submit_request(client, bytes_of(frames.data + FRAME_HEADER_SIZE, size));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct control_client *client = handle->data;
+    struct buffer *input = &client->input;
+    const size_t end = FRAME_HEADER_SIZE + MIN_OF(reader_u32(&(struct reader){.rest = buffer_view(input)}),
+                                                  (uint32_t)LIMIT_CONTROL_FRAME_SIZE_MAX);
+    const size_t size =
+        end > input->size + READ_SIZE ? end - input->size : READ_SIZE; // a large frame is read at once
     (void)wanted;
-    *ret_memory = uv_buf_init((char *)client->memory, sizeof client->memory);
+    GROW(input->data, input->size + size, input->capacity);
+    *ret_memory = uv_buf_init((char *)input->data + input->size, (unsigned)size);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
@@ -166,10 +175,11 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
         disconnect(client);
         return;
     }
-    buffer_add(&client->input, memory->base, (size_t)size);
-    if (client->is_busy && client->input.size > LIMIT_CONTROL_FRAME_SIZE_MAX)
-        uv_read_stop(stream);
+    (void)memory;
+    client->input.size += (size_t)size;
     dispatch_next(client);
+    if (!is_dropped(client) && client->input.size > FRAME_HEADER_SIZE + LIMIT_CONTROL_FRAME_SIZE_MAX)
+        uv_read_stop(stream);
 }
 
 // Starts reading from the client. Reading continues while a request is being handled, so that a disconnect is
@@ -183,8 +193,9 @@ static void dispatch_later(uv_idle_t *idle)
 {
     struct control_client *client = idle->data;
     uv_idle_stop(idle);
-    start_reading(client);
     dispatch_next(client);
+    if (!is_dropped(client) && client->input.size <= FRAME_HEADER_SIZE + LIMIT_CONTROL_FRAME_SIZE_MAX)
+        start_reading(client);
 }
 
 static size_t count_guests(const struct control_server *server)

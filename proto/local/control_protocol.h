@@ -177,6 +177,14 @@ enum control_content_action {
     // Returns `part` (reply.log): its manifest if it has one, and then the bytes of a piece. The client
     // verifies them; with `failed` the agent does too, and repairs its copy.
     CONTROL_CONTENT_READ,
+    // Since 1.2, whose reply to a reservation has a reply.log. Such an agent also takes writes ahead of its
+    // replies.
+    //
+    // Like a write, for those chunks of the manifest in `records` that this node has. Returns one byte for
+    // each entry, which is 0 if it is missing.
+    CONTROL_CONTENT_OFFER,
+    CONTROL_CONTENT_RENAME, // moves this connection's reservation and chunks to `job` and `content`, of any
+                            // size
 };
 
 enum control_content_status {

@@ -12,8 +12,11 @@ static const struct {
 } LEVELS[CONTENT_DEPTH] = {
     {256 << 10, CONTENT_PIECE_SIZE_MAX, 3}, {64 << 20, 256 << 20, 63}, {UINT64_MAX, UINT64_MAX, 0}};
 
-static size_t first_chunk_size(const uint64_t gears[256], struct bytes data)
+size_t content_first_chunk_size(uint64_t gears[256], struct bytes data)
 {
+    static const uint8_t KEY[16] = "katydid-gears-1";
+    for (size_t k = 256; !gears[0] && k-- > 0;)
+        gears[k] = short_hash(KEY, bytes_of(&(uint8_t){(uint8_t)k}, 1));
     const size_t end = MIN_OF(data.size, (size_t)CONTENT_CHUNK_SIZE_MAX);
     uint64_t rolling = 0;
     size_t i = CHUNK_SIZE_MIN;
@@ -72,14 +75,13 @@ static void add_entry(struct content_builder *builder, size_t depth, struct cont
 // Cuts chunks until at most `spared_size` bytes are left.
 static void cut(struct content_builder *builder, size_t spared_size)
 {
-    static const uint8_t KEY[16] = "katydid-gears-1";
     struct reader reader = reader_of(buffer_view(&builder->uncut));
     while (reader.rest.size > spared_size) {
         // The size of a small piece says that it is one chunk.
         const bool is_whole = !builder->levels[0].size_bytes && reader.rest.size <= CONTENT_CHUNK_SIZE_MAX;
-        for (size_t i = COUNT_OF(builder->gears); !is_whole && !builder->gears[0] && i-- > 0;)
-            builder->gears[i] = short_hash(KEY, bytes_of(&(uint8_t){(uint8_t)i}, 1));
-        const size_t size = is_whole ? reader.rest.size : first_chunk_size(builder->gears, reader.rest);
+
+        const size_t size =
+            is_whole ? reader.rest.size : content_first_chunk_size(builder->gears, reader.rest);
         if (builder->levels[0].size_bytes + size > CONTENT_PIECE_SIZE_MAX)
             add_entry(builder, 1, close_level(builder, &builder->levels[0]));
         else

@@ -18,6 +18,7 @@ enum {
     CONTENT_PACKED_SIZE_MAX = CONTENT_CHUNK_SIZE_MAX + 1,
     CONTENT_PIECE_SIZE_MAX = 1024 * 1024,
     CONTENT_PIECE_COUNT_MAX = 257 * 1024,
+    CONTENT_OFFER_COUNT_MAX = 32,       // chunks in one request of an upload
     CONTENT_DEPTH = 3,                  // most manifests from the root to a chunk
     CONTENT_ENTRY_SIZE = HASH_SIZE + 8, // in a manifest
 };
@@ -44,6 +45,9 @@ struct content_builder {
 void content_builder_add(struct content_builder *builder, struct bytes data); // CONTENT_SIZE_MAX bytes in all
 struct content_ref content_builder_finish(struct content_builder *builder);   // also frees its memory
 
+// Returns the size of the first chunk of `data`, which is not empty. `gears` starts zeroed, and caches a
+// table.
+size_t content_first_chunk_size(uint64_t gears[256], struct bytes data);
 struct content_ref content_ref_of(struct bytes data);
 bool content_ref_equal(const struct content_ref *a, const struct content_ref *b);
 bool content_ref_matches(const struct content_ref *ref, struct bytes data);

@@ -6,7 +6,7 @@
 #include "proto/record/body_compression.h"
 #include "proto/record/content_ref.h"
 
-enum { KIND_SLOT = 'k', KIND_BLOCK = 'b', KIND_COMPRESSED = 'z' };
+enum { KIND_SLOT = 'k', KIND_MOVABLE_SLOT = 'm', KIND_BLOCK = 'b', KIND_COMPRESSED = 'z' };
 enum { NONCE_AT = 5, NONCE_SIZE = 24, HEADER_SIZE = NONCE_AT + NONCE_SIZE, TAG_SIZE = 16 };
 
 bool sealed_pair_key(const struct dh_secret *ours, const struct public_key *theirs,
@@ -37,11 +37,15 @@ static void add_frame(const struct hash *key, uint8_t kind, uint64_t offset, str
                       struct buffer *out)
 {
     CLEANUP(buffer_deinit) struct buffer associated = associated_of(kind, offset);
+    // Poly1305 serves as a universal hash. Its key can be used again, because the digest stays secret.
+    uint8_t digest[crypto_onetimeauth_BYTES];
+    crypto_onetimeauth(digest, plain.data, plain.size,
+                       hash_tagged("katydid-files-digest-1", bytes_of(key, sizeof *key)).b);
     struct hasher hasher;
     hasher_start(&hasher, "katydid-files-nonce-1");
     hasher_add(&hasher, key, sizeof *key);
     hasher_add(&hasher, associated.data, associated.size);
-    hasher_add(&hasher, plain.data, plain.size);
+    hasher_add(&hasher, digest, sizeof digest);
     const struct hash nonce = hasher_finish(&hasher);
     buffer_add_u8(out, kind);
     buffer_add_u32(out, (uint32_t)plain.size + TAG_SIZE);
@@ -52,9 +56,11 @@ static void add_frame(const struct hash *key, uint8_t kind, uint64_t offset, str
     out->size += plain.size + TAG_SIZE;
 }
 
-void sealed_add_slot(const struct hash *pair_key, const struct hash *content_key, struct buffer *out)
+void sealed_add_slot(const struct hash *pair_key, const struct hash *content_key, bool is_movable,
+                     struct buffer *out)
 {
-    add_frame(pair_key, KIND_SLOT, 0, bytes_of(content_key->b, HASH_SIZE), out);
+    add_frame(pair_key, is_movable ? KIND_MOVABLE_SLOT : KIND_SLOT, 0, bytes_of(content_key->b, HASH_SIZE),
+              out);
 }
 
 void sealed_add_block(const struct hash *content_key, uint64_t offset, struct bytes block, struct buffer *out)
@@ -70,15 +76,17 @@ void sealed_add_block(const struct hash *content_key, uint64_t offset, struct by
 static int open_frame(struct sealed_reader *reader, size_t size, struct bytes *ret_block)
 {
     uint8_t *frame = reader->frame.data, *body = frame + HEADER_SIZE;
-    CLEANUP(buffer_deinit) struct buffer associated = associated_of(frame[0], reader->offset);
+    CLEANUP(buffer_deinit)
+    struct buffer associated = associated_of(frame[0], reader->is_movable ? 0 : reader->offset);
     struct bytes plain = bytes_of(body, size - TAG_SIZE);
     const bool is_open =
         crypto_aead_xchacha20poly1305_ietf_decrypt(body, NULL, NULL, body, size, associated.data,
                                                    associated.size, frame + NONCE_AT, reader->key.b) == 0;
-    if (frame[0] == KIND_SLOT) {
+    if (frame[0] == KIND_SLOT || frame[0] == KIND_MOVABLE_SLOT) {
         if (is_open && plain.size == HASH_SIZE) {
             memcpy(reader->key.b, body, HASH_SIZE);
             reader->has_slot = true;
+            reader->is_movable = frame[0] == KIND_MOVABLE_SLOT;
         }
         return 0;
     }

@@ -6,12 +6,13 @@
 //   content = slot ... | block ...
 //   frame   = kind u8 | size u32 | nonce (24 bytes) | XChaCha20-Poly1305 ciphertext of `size` bytes
 //
-// A slot (kind 'k') holds the random content key under one pair key. A block holds a part of the stream under
+// A slot (kind 'k') holds the content key under one pair key. A block holds a part of the stream under
 // the content key, as it is ('b') or as a Zstandard frame ('z'). The kind and the block's offset in the
 // stream are associated data. The stream must mark its own end.
 //
-// An upload needs the same bytes twice, but a file may change in between. So the nonce is a keyed hash of the
-// plaintext, as in SIV (Rogaway and Shrimpton, 2006).
+// Behind slots of kind 'm', the offsets are 0, so that equal blocks give equal frames wherever they are. That
+// is only for content whose hash is signed. The nonce is a keyed hash of the plaintext, as in AES-GCM-SIV
+// (RFC 8452).
 #ifndef PROTO_RECORD_SEALED_FILES_H
 #define PROTO_RECORD_SEALED_FILES_H
 
@@ -25,12 +26,14 @@ bool sealed_pair_key(const struct dh_secret *ours, const struct public_key *thei
                      const struct node_id *signer, const char *user, struct hash *ret_key) WARN_UNUSED;
 
 // These append one frame to `out`. A block has 1 to SEALED_BLOCK_SIZE bytes.
-void sealed_add_slot(const struct hash *pair_key, const struct hash *content_key, struct buffer *out);
+void sealed_add_slot(const struct hash *pair_key, const struct hash *content_key, bool is_movable,
+                     struct buffer *out);
 void sealed_add_block(const struct hash *content_key, uint64_t offset, struct bytes block,
                       struct buffer *out);
 
 struct sealed_reader {
     struct hash key; // the caller sets the pair key, and zeroes the rest
+    bool is_movable;
     bool has_slot;   // `key` is now the content key
     uint64_t offset; // at most CONTENT_SIZE_MAX
     struct buffer frame, scratch;

@@ -22,6 +22,7 @@
 
 enum {
     RECONNECT_COUNT_MAX = 50,
+    SEARCH_SIZE_MAX = 16 * 1024, // a larger request carries records
     DROP_COUNT_MAX = 3,        // an agent of another version that drops a request this often does not know it
     OLD_RUN_COUNT_MAX = 10000, // the most runs that an agent of 1.0 lists
 };
@@ -260,13 +261,34 @@ static bool is_well_formed(struct bytes message)
 
 static bool reconnect(struct client *client);
 
+// Returns the encoded request, without its frame.
+static struct bytes set_request(struct client *client, const struct control_request *request)
+{
+    buffer_clear(&client->request);
+    buffer_add_u32(&client->request, 0);
+    control_request_encode(request, &client->request);
+    bytes_store(client->request.size - 4, client->request.data, 4);
+    return bytes_of(client->request.data + 4, client->request.size - 4);
+}
+
+void client_send_ahead(struct client *client, const struct control_request *request)
+{
+    (void)set_request(client, request);
+    write_request(client);
+}
+
+void client_expect(struct client *client)
+{
+    client->reply_count = 1; // see reconnect()
+    client->is_ended = client->is_truncated = false;
+    client->end = (struct control_reply){.text = ""};
+    if (client->socket < 0)
+        (void)reconnect(client);
+}
+
 void client_send(struct client *client, const struct control_request *request)
 {
-    CLEANUP(buffer_deinit) struct buffer message = {0};
-    control_request_encode(request, &message);
-    buffer_clear(&client->request);
-    buffer_add_u32(&client->request, (uint32_t)message.size);
-    buffer_add(&client->request, message.data, message.size);
+    const struct bytes message = set_request(client, request);
     buffer_clear(&client->input);
     client->decoded_size = 0;
     client->reply_count = 0;
@@ -276,10 +298,10 @@ void client_send(struct client *client, const struct control_request *request)
     client->change = is_change(request->kind) ? CLIENT_CHANGE_UNSENT : CLIENT_CHANGE_NONE;
     client->is_ended = client->is_truncated = false;
     client->end = (struct control_reply){.text = ""};
-    if (!is_well_formed(buffer_view(&message)))
+    if (!is_well_formed(message))
         (void)fail_request(client, "a name, time or number in the request to the agent is out of range");
     else if (client->remote)
-        exchange_remote(client, buffer_view(&message));
+        exchange_remote(client, message);
     else if (client->socket < 0) // an earlier request has failed to reconnect
         (void)reconnect(client);
     else
@@ -345,7 +367,7 @@ static bool relies_on_new_fields(const struct client *client)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_request sent;
-    if (client->change ||
+    if (client->change || client->request.size > SEARCH_SIZE_MAX ||
         control_request_decode(bytes_of(client->request.data + 4, client->request.size - 4), &arena, &sent))
         return false;
     const bool is_search = sent.root_ms || sent.root_end_ms || sent.active_ms || !hash_is_zero(&sent.cause);

@@ -69,6 +69,10 @@ void client_notice_changes(void);
 void client_close(struct client *client); // safe on a zeroed struct
 
 void client_send(struct client *client, const struct control_request *request);
+// Pipelining on a socket: the first sends a request although responses are outstanding, and the second begins
+// to read the next of those. Nothing is sent again if the connection is lost.
+void client_send_ahead(struct client *client, const struct control_request *request);
+void client_expect(struct client *client);
 // Reads the next reply of the given kind; pass CONTROL_REPLY_END to accept any kind. The reply is valid until
 // the next call. Returns false at the end of the response.
 bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);

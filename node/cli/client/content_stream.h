@@ -24,7 +24,8 @@ typedef bool content_stream_producer(void *context, content_stream_consumer *con
 struct content_seal {             // see proto/record/sealed_files.h; zeroed, the content is not encrypted
     const struct hash *pair_keys; // borrowed; a download uses the first
     size_t count;
-    struct hash content_key; // for hashing and uploading; random
+    struct hash content_key; // for hashing and uploading
+    bool is_movable;         // an operator will sign the hash
 };
 
 struct content_stream {
@@ -35,6 +36,8 @@ struct content_stream {
     const char *node;         // name of the node to ask first, or NULL
     void (*on_progress)(void *context, uint64_t done_bytes, uint64_t size_bytes); // may be NULL
     void *progress_context;
+    struct bytes preloaded; // from content_stream_preload(), or empty
+    bool has_draft;         // content_stream_draft() has uploaded the stream on this connection
 };
 
 int content_stream_hash(const struct content_seal *seal, content_stream_producer *produce, void *context,
@@ -43,6 +46,13 @@ int content_stream_hash(const struct content_seal *seal, content_stream_producer
 // run again.
 int content_stream_upload(const struct content_stream *stream, content_stream_producer *produce,
                           void *context) WARN_UNUSED;
+// Sets `ref`, and uploads the stream in the same pass, for a content_stream_upload() to any job. If the agent
+// is too old or short of space, it only hashes.
+int content_stream_draft(struct content_stream *stream, content_stream_producer *produce,
+                         void *context) WARN_UNUSED;
+// Reads streams of one client, each of at most CONTENT_PIECE_SIZE_MAX bytes, without a round trip for each.
+// Sets `preloaded`, in `arena`, up to the first that fails.
+void content_stream_preload(struct content_stream *streams, size_t count, struct arena *arena);
 // Does CONTROL_CONTENT_FETCH or _REPLICATE.
 int content_stream_await(const struct content_stream *stream, enum control_content_action action) WARN_UNUSED;
 // Reads the stream. What this node lacks comes from other nodes without being stored, which is slower than a

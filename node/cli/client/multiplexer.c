@@ -10,7 +10,9 @@
 #include "proto/base/bytes.h"
 #include "proto/base/sorted_array.h"
 
-enum { DATA_SIZE_MAX = 64 * 1024, WINDOW_BYTES = 1024 * 1024 };
+// Version 1.1 has the smaller window. Later ones announce theirs with a credit for channel 0, which 1.1
+// ignores.
+enum { DATA_SIZE_MAX = 64 * 1024, OLD_WINDOW_BYTES = 1024 * 1024, WINDOW_BYTES = 4 * 1024 * 1024 };
 enum kind { KIND_OPEN, KIND_DATA, KIND_CREDIT, KIND_CLOSE };
 enum { AT_INPUT, AT_OUTPUT, AT_LISTENER, AT_LIFELINE, AT_CHANNELS }; // places in the list for poll()
 
@@ -28,6 +30,7 @@ struct multiplexer {
     struct channel *channels;
     size_t count, capacity;
     uint32_t last_id;
+    uint32_t window_bytes; // of the other end
 };
 
 static bool is_transient(ssize_t result)
@@ -47,7 +50,7 @@ static void send_frame(struct multiplexer *self, uint32_t id, enum kind kind, si
 static void add_channel(struct multiplexer *self, uint32_t id, int socket)
 {
     *APPEND(self->channels, self->count, self->capacity) = (struct channel){
-        .id = id, .socket = socket, .credit_bytes = WINDOW_BYTES - 1 /* for the first byte */};
+        .id = id, .socket = socket, .credit_bytes = self->window_bytes - 1 /* for the first byte */};
 }
 
 static void remove_channel(struct multiplexer *self, struct channel *channel)
@@ -82,6 +85,11 @@ static void connect_channel(struct multiplexer *self, uint32_t id)
 static bool apply_frame(struct multiplexer *self, uint32_t id, enum kind kind, struct bytes data)
 {
     struct channel *channel = FIND_BY(self->channels, self->count, id, &id);
+    if (kind == KIND_CREDIT && !id) {
+        for (size_t i = 0; i < self->count; i++)
+            self->channels[i].credit_bytes += WINDOW_BYTES - self->window_bytes;
+        self->window_bytes = WINDOW_BYTES;
+    }
     if (kind == KIND_OPEN && self->end->connect)
         connect_channel(self, id);
     if (!channel) // frames cross a KIND_CLOSE
@@ -173,8 +181,10 @@ static bool turn(struct multiplexer *self)
     ready[AT_LIFELINE] = interest_in(self->end->lifeline, true, false);
     for (size_t i = 0; i < count; i++) {
         const struct channel *channel = &self->channels[i];
-        ready[AT_CHANNELS + i] = interest_in(channel->socket, channel->credit_bytes && !channel->is_closing,
-                                             channel->unwritten.size);
+        ready[AT_CHANNELS + i] =
+            interest_in(channel->socket,
+                        channel->credit_bytes && !channel->is_closing && self->output.size < DATA_SIZE_MAX,
+                        channel->unwritten.size);
     }
     if (poll(ready, AT_CHANNELS + count, -1) < 0)
         return errno == EINTR;
@@ -190,7 +200,8 @@ static bool turn(struct multiplexer *self)
 
 void multiplexer_run(const struct multiplexer_end *end)
 {
-    struct multiplexer self = {.end = end};
+    struct multiplexer self = {.end = end, .window_bytes = OLD_WINDOW_BYTES};
+    send_frame(&self, 0, KIND_CREDIT, 0, NULL);
     (void)fcntl(end->input, F_SETFL, O_NONBLOCK);
     (void)fcntl(end->output, F_SETFL, O_NONBLOCK);
     while (turn(&self))

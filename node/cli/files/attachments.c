@@ -92,6 +92,23 @@ static const char *find_obstacle(struct session *session)
     return is_worker ? "this node is a worker; use a peer from `katydid members`" : NULL;
 }
 
+int attachments_draft(struct session *session, struct definition_files *files,
+                      struct attachments_origin *origin)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct progress_transfer transfer = {.activity = "storing"};
+    const struct attachment draft = {.job = "main/draft.tmp0"}; // a name that has long expired
+    struct content_stream stream = stream_of(&draft, &session->client, &transfer);
+    if (!files->source_count || find_obstacle(session))
+        return attachments_hash_from(files, *origin);
+    struct archive_source source = source_of(files, origin->prefix, &arena);
+    stream.seal = origin->seal;
+    const int outcome = content_stream_draft(&stream, archive_pack, &source);
+    files->attached = stream.ref;
+    origin->has_draft = stream.has_draft;
+    return report(outcome, files, &source, &session->client);
+}
+
 static bool produce_bytes(void *content, content_stream_consumer *consume, void *sink)
 {
     return consume(sink, *(const struct bytes *)content);
@@ -123,6 +140,7 @@ static int store(const struct attachment *attachment, struct client *client,
     struct progress_transfer transfer = {.activity = "storing"};
     struct content_stream stream = stream_of(attachment, client, &transfer);
     stream.seal = origin.seal;
+    stream.has_draft = origin.has_draft;
     struct archive_source source =
         origin.prefix ? source_of(files, origin.prefix, &arena) : (struct archive_source){0};
     const int outcome = origin.content.size ? content_stream_upload(&stream, produce_bytes, &origin.content)
@@ -145,7 +163,7 @@ int attachments_upload(struct attachments *attachments, struct session *session,
     name_join_job(definition->namespace_name, definition->name, attachment.job);
     // The jobs of a batch share one upload. Others may have different signers.
     if (!definition->batch.count || !FIND_BY(attachments->items, attachments->count, ref, &attachment.ref)) {
-        const char *obstacle = find_obstacle(session);
+        const char *obstacle = origin.has_draft ? NULL : find_obstacle(session);
         if (obstacle)
             return is_unchanged ? COMMAND_DONE : refuse(&definition->files, obstacle);
         RETURN_IF_ERROR(store(&attachment, &session->client, &definition->files, origin));

@@ -29,6 +29,7 @@ int attachments_check_kept(const struct job_schema_job *job, const struct defini
 struct attachments_origin {
     const char *prefix; // the job's attach_prefix
     struct content_seal seal;
+    bool has_draft;             // see attachments_draft()
     struct bytes content;       // if not empty, this is attached instead of an archive
     struct content_ref present; // what the job's present version has attached
     // Without a prefix: another job that has the files, or NULL, and whether another key has signed that
@@ -38,6 +39,9 @@ struct attachments_origin {
 
 // Like attachments_hash(), with the prefix and seal of `origin`.
 int attachments_hash_from(struct definition_files *files, struct attachments_origin origin) WARN_UNUSED;
+// The same, and sends the files in that one pass. Pass `origin` on to attachments_upload().
+int attachments_draft(struct session *session, struct definition_files *files,
+                      struct attachments_origin *origin) WARN_UNUSED;
 // Stores the definition's files, if any, on this node. Unchanged paths are stored too, which replaces lost
 // copies.
 int attachments_upload(struct attachments *attachments, struct session *session,

@@ -36,6 +36,28 @@ static char *new_path(const struct session *session, const char *job)
     return print_new("%s/copies/%s", session->trust.keys, slash ? slash + 1 : job);
 }
 
+struct hash copy_key_for_content(const struct copy_key *key, const struct session *session,
+                                 struct bytes recipients)
+{
+    AUTO_FREE char *path = new_path(session, "seed");
+    SUDO_ENTER_KEYS(path);
+    CLEANUP(buffer_deinit) struct buffer stored = {0};
+    struct hash seed;
+    struct hasher hasher;
+    clock_entropy(&seed, sizeof seed);
+    if (file_load(path, sizeof seed, &stored) == 0 && stored.size == sizeof seed)
+        memcpy(&seed, stored.data, sizeof seed);
+    else if (file_make_parents(path, 0700) == 0)
+        (void)!file_update_write(&(struct file_update){.directory = AT_FDCWD, .path = path},
+                                 bytes_of(&seed, sizeof seed), 0600, (uid_t)-1, (gid_t)-1);
+    hasher_start(&hasher, "katydid-files-content-1");
+    hasher_add(&hasher, &seed, sizeof seed);
+    hasher_add(&hasher, &key->signer, sizeof key->signer);
+    hasher_add_text(&hasher, key->user);
+    hasher_add(&hasher, recipients.data, recipients.size);
+    return hasher_finish(&hasher);
+}
+
 static void delete_expired(const struct session *session)
 {
     AUTO_FREE char *path = new_path(session, "");

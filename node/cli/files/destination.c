@@ -130,6 +130,7 @@ int destination_download(struct destination *destination, struct session *sessio
     struct download download = {.stream = {.client = &session->client,
                                            .job = run->job,
                                            .ref = run->files,
+                                           .preloaded = destination->preloaded,
                                            .node = run->node,
                                            .on_progress = progress_bar_on_bytes,
                                            .progress_context = &transfer}};

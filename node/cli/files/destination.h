@@ -21,6 +21,7 @@ struct destination {
     struct archive_target target;   // with the policy set
     struct expected_files expected; // a download writes nothing else
     const struct copy_key *key;     // NULL unless the files are sealed
+    struct bytes preloaded;         // for the next download (content_stream.h)
     uint64_t file_count;            // so far
     bool has_unexpected;            // a download has failed for that reason
 };

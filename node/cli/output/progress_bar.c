@@ -39,8 +39,9 @@ void progress_bar_on_bytes(void *context, uint64_t done_bytes, uint64_t size_byt
     if (now_ms < transfer->next_ms)
         return;
     transfer->next_ms = now_ms + REDRAW_MS;
-    progress_bar_draw(done_bytes, size_bytes,
-                      print_format("%s of %s, %s", print_size(done_bytes).text, print_size(size_bytes).text,
-                                   transfer->activity)
-                          .text);
+    const struct print_text total =
+        size_bytes ? print_format(" of %s", print_size(size_bytes).text) : (struct print_text){""};
+    progress_bar_draw(
+        size_bytes ? done_bytes : 0, MAX_OF(size_bytes, UINT64_C(1)),
+        print_format("%s%s, %s", print_size(done_bytes).text, total.text, transfer->activity).text);
 }

@@ -60,14 +60,14 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer copy = {0};
     struct effect_extent extent;
-    const int outcome =
-        read_copy(set->database,
-                  SELECT_COPY "hash = ?1 AND (job = ?2 AND NOT ?4 OR EXISTS (SELECT 1 FROM content_use u "
-                              "WHERE u.copy = chunk.copy AND +u.job = ?2 AND (NOT ?4 OR executor IS NOT "
-                              "NULL)) OR (SELECT owner FROM content c WHERE c.row = copy) = ?3)",
-                  SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job), SQL_ID(query->target),
-                             SQL_NUMBER(query->is_collected)),
-                  &copy, &extent);
+    const int outcome = read_copy(
+        set->database,
+        SELECT_COPY "hash = ?1 AND (?5 OR job = ?2 AND NOT ?4 OR EXISTS (SELECT 1 FROM content_use u "
+                    "WHERE u.copy = chunk.copy AND +u.job = ?2 AND (NOT ?4 OR executor IS NOT "
+                    "NULL)) OR (SELECT owner FROM content c WHERE c.row = copy) = ?3)",
+        SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job), SQL_ID(query->target),
+                   SQL_NUMBER(query->is_collected), SQL_NUMBER(query->is_any_job)),
+        &copy, &extent);
     if (!outcome)
         result_set_emit_list(set, buffer_view(&copy));
     return outcome;

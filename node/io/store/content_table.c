@@ -175,6 +175,28 @@ int content_table_expire(struct database *database, int64_t wall_ms)
 
 // --- writes ---
 
+// Gives an unfinished upload its new name and size, if that fits. Sets `*ret_copy` only then.
+static int rename_upload(struct database *database, const struct effect_write *write, int64_t *ret_copy)
+{
+    static const char find[] = "SELECT row FROM content WHERE" CONTENT_TABLE_IS_INCOMPLETE "AND" IS_RESERVED
+                               "AND hash = ?1 AND owner IS NULL AND" IS_UNNEEDED;
+    struct effect_write growth = *write;
+    int64_t copy = 0, size = 0;
+    int outcome = database_number(database, find, SQL_VALUES(SQL_ID(write->record)), &copy);
+    outcome = outcome ? outcome
+                      : database_number(database, "SELECT size FROM content WHERE row = ?1",
+                                        SQL_VALUES(SQL_NUMBER(copy)), &size);
+    growth.size_bytes -= MIN_OF(growth.size_bytes, (uint64_t)size);
+    bool fits = !growth.size_bytes;
+    if (!outcome && copy && !fits)
+        outcome = make_space(database, &growth, &fits);
+    if (outcome || !copy || !fits)
+        return outcome;
+    *ret_copy = copy;
+    return RUN_ALL(database, VALUES_OF(write, copy), "UPDATE content_use SET copy = NULL WHERE copy = ?8",
+                   "UPDATE content SET hash = ?2, size = ?3, cost = ?9 WHERE row = ?8");
+}
+
 // Content that is needed and complete causes no write, because each run reserves its files.
 int content_table_reserve(struct database *database, const struct effect_write *write)
 {
@@ -191,7 +213,8 @@ int content_table_reserve(struct database *database, const struct effect_write *
     int outcome = charge_upload(database, write);
     outcome = outcome ? outcome : database_number(database, find, VALUES_OF(write, 0), &copy);
     if (!outcome && !copy)
-        outcome = make_space(database, write, &fits);
+        outcome = hash_is_zero(&write->record) ? make_space(database, write, &fits)
+                                               : rename_upload(database, write, &copy);
     if (!outcome && fits) {
         outcome = database_run(database, "INSERT INTO content (hash, size, account) VALUES (?2, ?3, ?5)",
                                VALUES_OF(write, 0));

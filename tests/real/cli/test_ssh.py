@@ -73,6 +73,15 @@ class Laptop(fleet_case.FleetCase):
     def sessions(self):
         return [int(pid) for pid in (self.home / "sessions").read_text().split()]
 
+    def test_unchanged_data_is_not_sent_again(self):
+        (self.home / "big").write_bytes(os.urandom(3_000_000))
+        self.serve(self.nas, f'exec "$K" "$@" < <(tee {self.home}/sent 2>&-)')
+        for line in f"katydid cp big nas:{self.account}/ AS", "katydid exec AS --attach big -- true":
+            self.shell(line)
+            self.assertGreater((self.home / "sent").stat().st_size, 3_000_000)
+            self.shell("echo more >>big; " + line)
+            self.assertLess((self.home / "sent").stat().st_size, 1_000_000)
+
     def test_commands_work_with_one_login_each(self):
         (self.home / "big").write_bytes(os.urandom(3_000_000))
         before = len(self.sessions())

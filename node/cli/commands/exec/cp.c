@@ -59,14 +59,21 @@ static int seal_to_nodes(void *context, struct session *session, const struct de
                          const struct exec_nodes *nodes, struct content_seal *seal)
 {
     struct copying *copying = context;
+    CLEANUP(buffer_deinit) struct buffer recipients = {0};
     struct hash *keys = arena_alloc(copying->arena, nodes->count, sizeof *keys);
     copying->key.signer = session->signer.operator_->id;
     snprintf(copying->key.user, sizeof copying->key.user, "%s", definition->user);
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
-        if (copy_key_pair(&copying->key, session, &node->id, node->name, &keys[seal->count]) == COMMAND_DONE)
+        if (copy_key_pair(&copying->key, session, &node->id, node->name, &keys[seal->count]) ==
+            COMMAND_DONE) {
+            buffer_add(&recipients, &node->id, sizeof node->id);
+            buffer_add(&recipients, &directory_find(&session->directory, &node->id)->runner_key,
+                       sizeof(struct public_key));
             seal->count++;
+        }
     seal->pair_keys = keys;
-    clock_entropy(&seal->content_key, sizeof seal->content_key);
+    seal->is_movable = true;
+    seal->content_key = copy_key_for_content(&copying->key, session, buffer_view(&recipients));
     return seal->count ? COMMAND_DONE : print_failure("nothing was copied");
 }
 

@@ -323,7 +323,7 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         RETURN_IF_ERROR(check_listed(&session, &definition, &nodes));
     if (copy) {
         RETURN_IF_ERROR(copy->on_selected(copy->context, &session, &definition, &nodes, &origin.seal));
-        RETURN_IF_ERROR(attachments_hash_from(&definition.files, origin));
+        RETURN_IF_ERROR(attachments_draft(&session, &definition.files, &origin));
     }
     RETURN_IF_ERROR(plan_run(&session, &arena, &definition, &nodes));
     if (is_dry) {

@@ -20,12 +20,19 @@
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
 
+enum { PRELOAD_COUNT = 256, PRELOAD_BYTES = 4 * 1024 * 1024 };
+
 struct fetching {
     const struct command_line *line;
     struct session *session;
     struct arena *arena;
     struct copy_key key;
     struct destination destination;
+    struct preload { // the small results of the next tasks
+        struct content_stream streams[PRELOAD_COUNT];
+        size_t count;
+        struct arena arena;
+    } preload;
     bool is_users_folder;                                        // the destination was typed, and exists
     bool is_run_id;                                              // so only the agent says which job is meant
     size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
@@ -96,8 +103,35 @@ static int expect_files(struct fetching *fetching, const char *job)
     return fetching->destination.key ? copy_key_load(fetching->session, job, &fetching->key) : COMMAND_DONE;
 }
 
-// `row` is NULL if the result is not known.
-static void fetch_row(struct fetching *fetching, const struct control_run *row, const char *subfolder)
+static bool is_small(const struct control_run *row)
+{
+    return row->files.size_bytes && row->files.size_bytes <= CONTENT_PIECE_SIZE_MAX;
+}
+
+// Returns the files of `row` if they are small. Reads those of the rows up to `end` in the same round trip.
+static struct bytes preload(struct fetching *fetching, const struct control_run *row,
+                            const struct control_run *end)
+{
+    struct preload *all = &fetching->preload;
+    const struct content_stream *known = FIND_BY(all->streams, all->count, ref, &row->files);
+    if (known || !is_small(row))
+        return known ? known->preloaded : (struct bytes){0};
+    arena_deinit(&all->arena);
+    *all = (struct preload){.arena.ceiling = SIZE_MAX};
+    for (uint64_t size_bytes = 0; row < end && all->count < PRELOAD_COUNT && size_bytes < PRELOAD_BYTES;
+         row++)
+        if (is_small(row)) {
+            all->streams[all->count++] =
+                (struct content_stream){&fetching->session->client, row->job, row->files, .node = row->node};
+            size_bytes += row->files.size_bytes;
+        }
+    content_stream_preload(all->streams, all->count, &all->arena);
+    return all->streams->preloaded;
+}
+
+// `row` is NULL if the result is not known. The rows up to `end` are likely to be next.
+static void fetch_row(struct fetching *fetching, const struct control_run *row, const struct control_run *end,
+                      const char *subfolder)
 {
     fetching->destination.subfolder = subfolder;
     if (!row || run_status_of_reply(row) == LEDGER_OPEN) {
@@ -108,6 +142,7 @@ static void fetch_row(struct fetching *fetching, const struct control_run *row, 
     int status = failure
                      ? print_failure("%s: %s", subfolder ? subfolder : row->node, reason_text(failure).text)
                      : COMMAND_DONE;
+    fetching->destination.preloaded = preload(fetching, row, end);
     if (row->files.size_bytes &&
         destination_download(&fetching->destination, fetching->session, row) != COMMAND_DONE)
         status = COMMAND_FAILED;
@@ -160,10 +195,12 @@ static int fetch_run(struct fetching *fetching, const char *typed)
         RETURN_IF_ERROR(nodes_load(fetching->session));
     RETURN_IF_ERROR(expect_files(fetching, ref.job[0] ? ref.job : run->job));
     if (!run->task_count)
-        fetch_row(fetching, run, NULL);
+        fetch_row(fetching, run, run + 1, NULL);
     for (const struct control_run *task = run + 1;
          run->task_count && task < rows.rows + rows.count && task->is_task; task++)
-        fetch_row(fetching, task, subfolder_of(fetching->session, task).text);
+        fetch_row(fetching, task,
+                  MIN_OF(run + 1 + run->task_count, (const struct control_run *)rows.rows + rows.count),
+                  subfolder_of(fetching->session, task).text);
     return COMMAND_DONE;
 }
 
@@ -190,7 +227,7 @@ static int fetch_batch(struct fetching *fetching, const struct command_line *lin
             const struct control_batch_task *task = &view.tasks[i];
             const struct control_run unstarted = {.status = task->status, .reason = task->reason};
             fetch_row(fetching, task->attempt ? FIND_BY(rows.rows, rows.count, run, &task->run) : &unstarted,
-                      print_format("%u", task->number).text);
+                      rows.rows + rows.count, print_format("%u", task->number).text);
         }
     }
     return COMMAND_DONE;
@@ -212,7 +249,9 @@ int commands_fetch(const struct command_line *line)
         .destination = {.path = path,
                         .target.policy = command_line_has(line, "force") ? ARCHIVE_REPLACE : ARCHIVE_KEEP}};
     RETURN_IF_ERROR(session_open(line, &session));
-    RETURN_IF_ERROR(batch_ref_is_meant(line) ? fetch_batch(&fetching, line) : fetch_run(&fetching, typed));
+    const int status = batch_ref_is_meant(line) ? fetch_batch(&fetching, line) : fetch_run(&fetching, typed);
+    arena_deinit(&fetching.preload.arena);
+    RETURN_IF_ERROR(status);
     if (!fetching.fetched_count && !fetching.failed_count)
         return print_status(COMMAND_NOT_FOUND, "%s has collected no files%s", typed,
                             fetching.open_count ? " yet" : "; only those that match --collect are kept");

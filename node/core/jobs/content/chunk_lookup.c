@@ -17,7 +17,10 @@
 enum {
     SLICE_BYTES_MIN = 1024,
     WINDOW_BYTES_FIRST = 4096,
-    WINDOW_BYTES_MAX = 512 * 1024,
+    // The window's limit grows with the round trip, and stays well below what a link queues
+    NEAR_WINDOW_BYTES = 512 * 1024,
+    FAR_WINDOW_BYTES = 2304 * 1024,
+    WINDOW_BYTES_PER_MS = 64 * 1024,
     GATHER_MS = 2,        // so that the chunks of a piece are asked for in one message
     REPLY_MS = 10 * 1000, // also how long an unused source is remembered
 };
@@ -106,7 +109,9 @@ static void adapt_window(struct chunk_source *source, uint64_t trip_ms, uint64_t
     else if (source->sent_bytes >= window)
         window += size_bytes * (CHUNK_DELAY_MS - delay_ms) / CHUNK_DELAY_MS +
                   size_bytes * SLICE_BYTES_MIN / 4 / window;
-    source->window_bytes = MIN_OF(MAX_OF(window, (uint64_t)SLICE_BYTES_MIN), (uint64_t)WINDOW_BYTES_MAX);
+    const uint64_t limit = MIN_OF(MAX_OF(source->base_ms * WINDOW_BYTES_PER_MS, (uint64_t)NEAR_WINDOW_BYTES),
+                                  (uint64_t)FAR_WINDOW_BYTES);
+    source->window_bytes = MIN_OF(MAX_OF(window, (uint64_t)SLICE_BYTES_MIN), limit);
 }
 
 // --- which node to ask ---
@@ -118,6 +123,12 @@ static struct chunk_source *find_source(const struct contents *contents, const s
                        ret_at)
                ? contents->sources[*ret_at]
                : NULL;
+}
+
+uint64_t chunk_lookup_window_bytes(const struct contents *contents, const struct node_id *node)
+{
+    const struct chunk_source *source = find_source(contents, node, &(size_t){0});
+    return source ? source->window_bytes : 0;
 }
 
 // Asks `node` for the chunk. Returns false if that is pointless, or if the node is to be spared.

@@ -31,6 +31,8 @@ struct chunk_lookup { // zero it and set the first three members; it must not mo
 };
 
 void chunk_lookup_start(struct contents *contents, struct chunk_lookup *lookup);
+uint64_t chunk_lookup_window_bytes(const struct contents *contents,
+                                   const struct node_id *node); // 0 if unused
 // Handles MESSAGE_CHUNK. Returns false if it is malformed.
 bool chunk_lookup_on_reply(struct contents *contents, const struct node_id *from, struct bytes body);
 void chunk_lookup_deinit(struct contents *contents); // call before the lookups are freed

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/content/swarm.h"
 #include "node/core/jobs/job/jobs.h"
 #include "proto/base/sorted_array.h"
@@ -19,11 +20,25 @@ enum {
 
 struct content_session { // of one connection, which has one request at a time
     uint64_t client;     // 0 once it has closed
-    enum { SESSION_IDLE, SESSION_RESERVING, SESSION_WRITING, SESSION_FETCHING, SESSION_READING } state;
+    enum {
+        SESSION_IDLE,
+        SESSION_RESERVING,
+        SESSION_LINKING,
+        SESSION_WRITING,
+        SESSION_FETCHING,
+        SESSION_READING
+    } state;
     char job[NAME_JOB_SIZE];
     struct content_ref content;
-    uint64_t id;         // of the fetch or read
-    uint64_t left_bytes; // of the reservation
+    uint64_t id;        // of the fetch or read
+    struct hash former; // the content that a reservation takes over, or zero
+    uint64_t reserved_bytes, written_bytes;
+    struct offered {
+        struct content_session *session;
+        struct content_ref chunk;
+    } offered[CONTENT_OFFER_COUNT_MAX];
+    uint8_t is_held[CONTENT_OFFER_COUNT_MAX];
+    size_t offered_count, open_count;
     uint64_t unmarked_bytes, mark_ticket, awaited_ticket;
     struct timeout timer;
 };
@@ -59,14 +74,17 @@ void content_clients_on_closed(struct contents *contents, uint64_t client)
         return;
     swarm_cancel(contents, session->id);
     session->client = 0;
-    if (session->state != SESSION_RESERVING)
+    if (session->state != SESSION_RESERVING && session->state != SESSION_LINKING)
         free_session(contents, session);
 }
 
 void content_clients_list_content(const struct contents *contents, struct buffer *out)
 {
-    for (size_t i = 0; i < contents->session_count; i++)
+    for (size_t i = 0; i < contents->session_count; i++) {
         buffer_add(out, &contents->sessions[i]->content.hash, HASH_SIZE);
+        if (!hash_is_zero(&contents->sessions[i]->former))
+            buffer_add(out, &contents->sessions[i]->former, HASH_SIZE);
+    }
 }
 
 // --- replies ---
@@ -150,24 +168,33 @@ static void on_timer(void *contents, struct timeout *timer)
 
 // --- uploads ---
 
+// The surplus is for manifests and CHUNK_COST_BYTES.
+static uint64_t with_surplus(uint64_t size_bytes)
+{
+    return size_bytes + size_bytes / 64 + 1024;
+}
+
 static void on_reserved(struct contents *contents, void *context, const struct bytes *row)
 {
     struct content_session *session = context;
-    const uint64_t size_bytes = session->content.size_bytes;
+
     if (!session->client) {
         free_session(contents, session);
         return;
     }
     if (content_state_is_deferred(contents, row)) {
         content_state_reserve(contents,
-                              &(struct content_request){.job = session->job, .ref = session->content},
+                              &(struct content_request){
+                                  .job = session->job, .ref = session->content, .former = session->former},
                               on_reserved, session);
         return;
     }
-    // The surplus is for manifests and CHUNK_COST_BYTES.
-    session->left_bytes =
-        content_state_of(row) == EFFECT_CONTENT_ABSENT ? 0 : size_bytes + size_bytes / 64 + 1024;
-    reply_last(contents, session, session->left_bytes ? CONTROL_CONTENT_OK : CONTROL_CONTENT_NO_SPACE, NULL);
+
+    session->reserved_bytes =
+        content_state_of(row) == EFFECT_CONTENT_ABSENT ? 0 : with_surplus(session->content.size_bytes);
+    reply_log(contents, session, 0, (struct bytes){0});
+    reply_last(contents, session, session->reserved_bytes ? CONTROL_CONTENT_OK : CONTROL_CONTENT_NO_SPACE,
+               NULL);
 }
 
 void content_clients_settled(struct contents *contents)
@@ -184,22 +211,23 @@ void content_clients_settled(struct contents *contents)
     }
 }
 
-static void write_chunks(struct contents *contents, struct content_session *session,
-                         const struct control_request *request)
+// Returns false if the chunk exceeds the reservation.
+static bool put_chunk(struct contents *contents, struct content_session *session, struct bytes chunk)
 {
-    for (size_t i = 0; i < request->record_count && contents->self->storage == EVENT_STORAGE_OK; i++) {
-        const struct bytes chunk = request->records[i];
-        if (!chunk.size || chunk.size > CONTENT_CHUNK_SIZE_MAX ||
-            chunk.size + CHUNK_COST_BYTES > session->left_bytes) {
-            reply_last(contents, session,
-                       session->left_bytes ? CONTROL_CONTENT_INVALID : CONTROL_CONTENT_INTERRUPTED, NULL);
-            return;
-        }
-        session->left_bytes -= chunk.size + CHUNK_COST_BYTES;
-        session->unmarked_bytes += chunk.size + CHUNK_COST_BYTES;
+    const uint64_t cost_bytes = chunk.size + CHUNK_COST_BYTES;
+    if (!chunk.size || chunk.size > CONTENT_CHUNK_SIZE_MAX ||
+        session->written_bytes + cost_bytes > session->reserved_bytes)
+        return false;
+    session->written_bytes += cost_bytes;
+    session->unmarked_bytes += cost_bytes;
+    if (contents->self->storage == EVENT_STORAGE_OK)
         content_put_chunk(
             contents, &(struct content_request){.job = session->job, .whole = session->content.hash}, chunk);
-    }
+    return true;
+}
+
+static void await_disk(struct contents *contents, struct content_session *session)
+{
     if (session->unmarked_bytes >= MARK_BYTES) {
         session->awaited_ticket = session->mark_ticket;
         session->mark_ticket = contents->self->outbox.ticket;
@@ -208,6 +236,60 @@ static void write_chunks(struct contents *contents, struct content_session *sess
     session->state = SESSION_WRITING;
     plan_report(contents, session);
     content_clients_settled(contents);
+}
+
+static void write_chunks(struct contents *contents, struct content_session *session,
+                         const struct control_request *request)
+{
+    for (size_t i = 0; i < request->record_count; i++)
+        if (!put_chunk(contents, session, request->records[i])) {
+            reply_last(contents, session, CONTROL_CONTENT_INVALID, NULL);
+            return;
+        }
+    await_disk(contents, session);
+}
+
+// A damaged copy counts as missing, so that the upload repairs it.
+static void on_offered(struct contents *contents, void *context, const struct bytes *row)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    const struct offered *offered = context;
+    struct content_session *session = offered->session;
+    const struct bytes chunk =
+        content_chunk_unpack(&offered->chunk, row ? *row : (struct bytes){0}, &scratch);
+    session->is_held[offered - session->offered] =
+        chunk.size && content_chunk_matches(&offered->chunk, chunk) && put_chunk(contents, session, chunk);
+    if (--session->open_count)
+        return;
+    if (!session->client) {
+        free_session(contents, session);
+        return;
+    }
+    reply_log(contents, session, 0, bytes_of(session->is_held, session->offered_count));
+    await_disk(contents, session);
+}
+
+// Whoever may offer chunks can read those of every job anyway (io/control_server.c).
+static void link_chunks(struct contents *contents, struct content_session *session,
+                        const struct control_request *request)
+{
+    struct reader list = reader_of(request->record_count ? request->records[0] : (struct bytes){0});
+    const size_t count = list.rest.size / CONTENT_ENTRY_SIZE;
+    if (!count || count > CONTENT_OFFER_COUNT_MAX) {
+        reply_last(contents, session, CONTROL_CONTENT_INVALID, NULL);
+        return;
+    }
+    session->state = SESSION_LINKING;
+    session->offered_count = session->open_count = count;
+    for (struct offered *offered = session->offered; offered < session->offered + count; offered++) {
+        *offered = (struct offered){session, content_manifest_next(&list)};
+        content_state_query(contents,
+                            (struct effect_query){.kind = EFFECT_QUERY_CHUNK,
+                                                  .job = session->job,
+                                                  .cause = offered->chunk.hash,
+                                                  .is_any_job = true},
+                            on_offered, offered);
+    }
 }
 
 // --- requests ---
@@ -222,9 +304,12 @@ static void begin(struct contents *contents, struct content_session *session,
     if (hint)
         wanted.hint = hint->id;
     snprintf(session->job, sizeof session->job, "%s", request->job);
+    const bool renames = request->action == CONTROL_CONTENT_RENAME;
+    session->former = wanted.former = renames ? session->content.hash : (struct hash){{0}};
     session->content = request->content;
-    session->left_bytes = 0;
-    if (request->action == CONTROL_CONTENT_RESERVE) {
+    session->reserved_bytes = 0;
+    session->written_bytes = renames ? session->written_bytes : 0;
+    if (renames || request->action == CONTROL_CONTENT_RESERVE) {
         session->state = SESSION_RESERVING;
         content_state_reserve(contents, &wanted, on_reserved, session);
     } else if (request->action == CONTROL_CONTENT_READ) {
@@ -236,7 +321,9 @@ static void begin(struct contents *contents, struct content_session *session,
         session->state = SESSION_FETCHING;
         session->id =
             swarm_fetch(contents, &wanted,
-                        request->action == CONTROL_CONTENT_FETCH ? SWARM_TO_SELF : SWARM_TO_ALL_REPLICAS,
+                        request->action == CONTROL_CONTENT_FETCH || keeper_is_direct(contents, request->job)
+                            ? SWARM_TO_SELF
+                            : SWARM_TO_ALL_REPLICAS,
                         on_result, contents);
         plan_report(contents, session);
     }
@@ -255,6 +342,14 @@ void content_clients_on_request(struct contents *contents, uint64_t client,
     if (!request->job[0] || !request->content.size_bytes ||
         (request->action == CONTROL_CONTENT_READ && !request->part.size_bytes))
         reply_last(contents, session, CONTROL_CONTENT_INVALID, NULL);
+    else if ((request->action == CONTROL_CONTENT_WRITE || request->action > CONTROL_CONTENT_READ) &&
+             !session->reserved_bytes)
+        reply_last(contents, session, CONTROL_CONTENT_INTERRUPTED, NULL);
+    else if (request->action == CONTROL_CONTENT_RENAME &&
+             with_surplus(request->content.size_bytes) < session->written_bytes)
+        reply_last(contents, session, CONTROL_CONTENT_INVALID, NULL);
+    else if (request->action == CONTROL_CONTENT_OFFER)
+        link_chunks(contents, session, request);
     else if (request->action == CONTROL_CONTENT_WRITE)
         write_chunks(contents, session, request);
     else

@@ -3,7 +3,8 @@
 #include <stdlib.h>
 
 enum {
-    PARTNER_PULL_COUNT_MAX = 3,
+    PULL_WINDOW_BYTES =
+        100 * 1024, // a piece needs two round trips and a sync, so it fills this much of a window
     SAMPLE_COUNT = BOUND(256, 2), // pieces whose rarity is compared
     OVERDUE_MS = 1000,
 };
@@ -113,21 +114,33 @@ static size_t count_pulls(const struct picker *picker, const struct node_id *nod
     return count;
 }
 
+// Many partners keep the link busy with two requests each, and more would only delay each piece.
+static size_t load_max(const struct picker *picker, const struct picker_partner *partner)
+{
+    size_t source_count = 0;
+    for (size_t i = 0; i < picker->partner_count; i++)
+        source_count += picker->partners[i].map.state == CHUNK_MAP_PARTIAL ||
+                        picker->partners[i].map.state == CHUNK_MAP_COMPLETE;
+    return source_count > 4
+               ? 2
+               : 2 + (size_t)(partner->window_bytes / PULL_WINDOW_BYTES) / MAX_OF(source_count, (size_t)1);
+}
+
 struct picker_pull *picker_start_pull(struct picker *picker, uint64_t random, uint64_t now_ms)
 {
     size_t fewest = SIZE_MAX;
     if (picker->pull_count == COUNT_OF(picker->pulls))
         return NULL;
-    // Many partners keep the link busy with one request each, and more would only delay each piece.
-    const size_t load_max = picker->partner_count > 4 ? 2 : PARTNER_PULL_COUNT_MAX;
-    for (size_t load = 0; load < load_max && fewest == SIZE_MAX; load++)
+    for (size_t load = 0; load <= picker->pull_count && fewest == SIZE_MAX; load++)
         for (size_t i = 0; i < picker->partner_count; i++) {
             const struct picker_partner *partner =
                 &picker->partners[(i + (random >> 32)) % picker->partner_count];
             struct picker_pull pull = {
                 .piece = (uint32_t)(random % picker->piece_count), .node = partner->node, .since_ms = now_ms};
             const size_t count =
-                count_pulls(picker, &partner->node) == load ? find_rarest(picker, partner, &pull) : SIZE_MAX;
+                load < load_max(picker, partner) && count_pulls(picker, &partner->node) == load
+                    ? find_rarest(picker, partner, &pull)
+                    : SIZE_MAX;
             if (count < fewest) {
                 fewest = count;
                 picker->pulls[picker->pull_count] = pull;

@@ -10,11 +10,12 @@
 
 struct picker_partner {
     struct node_id node;
-    struct chunk_map map; // its last note, without the bitmap
-    struct buffer bitmap; // owned
-    uint64_t heard_ms;    // monotonic time of that note, or 0
-    uint64_t piece_ms;    // how long its last piece took, or 0
-    bool is_metered;      // it is asked only for what no other partner has
+    struct chunk_map map;  // its last note, without the bitmap
+    struct buffer bitmap;  // owned
+    uint64_t heard_ms;     // monotonic time of that note, or 0
+    uint64_t piece_ms;     // how long its last piece took, or 0
+    uint64_t window_bytes; // of its link (chunk_lookup.h)
+    bool is_metered;       // it is asked only for what no other partner has
 };
 
 struct picker_pull {

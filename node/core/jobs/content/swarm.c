@@ -7,6 +7,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/content/chunk_lookup.h"
 #include "node/core/jobs/content/chunk_server.h"
 #include "node/core/jobs/content/piece_picker.h"
 #include "node/core/jobs/job/jobs.h"
@@ -22,7 +23,7 @@ enum {
     SILENCE_MS = 10 * 1000,
     NOTE_MS = 50,                     // between two notes, plus 1 ms for each byte of the bitmap
     SCAN_COUNT = BOUND(512, 2),       // pieces in one query
-    PULL_BYTES_MAX = 4 * 1024 * 1024, // of all swarms, which bounds the memory of unwritten chunks
+    PULL_BYTES_MAX = 5 * 1024 * 1024, // of all swarms, which bounds the memory of unwritten chunks
 };
 
 enum swarm_state {
@@ -383,6 +384,8 @@ static void pull_pieces(struct swarm *swarm)
         return;
     }
     poll_if_due(swarm, CHUNK_MAP_POLL);
+    for (size_t i = 0; i < picker->partner_count; i++)
+        picker->partners[i].window_bytes = chunk_lookup_window_bytes(contents, &picker->partners[i].node);
     while (!picker->pull_count || pulled_bytes(contents) < PULL_BYTES_MAX) {
         struct picker_pull *pull = picker_start_pull(picker, random_u64(&self->random), self->now_ms);
         if (!pull)

@@ -71,7 +71,7 @@ static struct effect_write file(const char *job, uint8_t number, uint8_t account
     return (struct effect_write){.class = EFFECT_WRITE_MUST,
                                  .job = job,
                                  .content = {{number}},
-                                 .record = {{number}},
+
                                  .size_bytes = number ? SIZE : 0,
                                  .account = {{account}},
                                  .after_ms = now_ms += 60000,
@@ -88,6 +88,7 @@ static bool put(struct effect_write write)
 {
     const uint8_t data[SIZE] = {write.content.b[0]};
     submit(write, EFFECT_WRITE_CONTENT);
+    write.record = write.content;
     write.value = bytes_of(data, sizeof data);
     submit(write, EFFECT_WRITE_CHUNK);
     submit(write, EFFECT_WRITE_CONTENT_COMPLETE);

@@ -26,7 +26,7 @@ static struct buffer seal(size_t node_count, uint64_t offset)
     struct buffer sealed = {0};
     for (size_t i = 0; i < node_count; i++) {
         const struct hash key = pair(&COPY, &NODES[i], 1, "root");
-        sealed_add_slot(&key, &CONTENT_KEY, &sealed);
+        sealed_add_slot(&key, &CONTENT_KEY, false, &sealed);
     }
     sealed_add_block(&CONTENT_KEY, 0, bytes_of(PLAIN, 10), &sealed);
     sealed_add_block(&CONTENT_KEY, offset, bytes_of(PLAIN + 10, sizeof PLAIN - 10), &sealed);
