@@ -16,7 +16,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 
-enum { BLOCK_SIZE = 64 * 1024 };
+enum { BLOCK_SIZE = 64 * 1024, PAGE_BYTES = 4096 };
 
 static const char CHANGED[] = "changed while it was read; try again";
 
@@ -229,6 +229,22 @@ static uint64_t choose_size(const struct archive_source *source, uint64_t size)
     while (source->sizes && source->sizes->size <= at)
         buffer_add_u64(source->sizes, size);
     return source->sizes ? MIN_OF(size, bytes_load(source->sizes->data + at, sizeof size)) : size;
+}
+
+uint64_t archive_skip_zeros(int fd, uint64_t at, uint64_t end)
+{
+    for (uint8_t page[PAGE_BYTES]; at < end;) {
+        const size_t size = (size_t)MIN_OF(end - at, (uint64_t)sizeof page);
+        if (pread(fd, page, size, (off_t)at) != (ssize_t)size || !is_zero(page, size))
+            return at;
+        at += size;
+        off_t data = lseek(fd, (off_t)at, SEEK_DATA);
+        if (data < 0 && errno == ENXIO)
+            data = lseek(fd, 0, SEEK_END);
+        if (data > (off_t)at)
+            at += ((uint64_t)data - at) / sizeof page * sizeof page;
+    }
+    return end;
 }
 
 static bool put_file(struct packer *packer, const struct item *item, int fd, const struct stat *before)

@@ -6,10 +6,14 @@
 //   archive = version u8 (1) | entries
 //   entries = entry ... | 12 zero bytes
 //   entry   = type u8 | mode u16 | name size u8 | data size u64 | name | data
+//   extent  = hole size u64 | size u64 | bytes
 //
 // The data of a file ('f') is its contents, and that of a link ('l') its target. A folder ('d') has none, and
-// its entries follow. A target is relative and has ".." only at its start, so no chain of links leads out of
-// the tree.
+// its entries follow. A sparse file ('s') has its length as the data size, and as data the extents that add
+// up to that length, none of them empty.
+//
+// A link is inner if its target is relative, has ".." only at its start, and stays in the tree, so that no
+// chain of such links leads out. Other links and sparse files need FEATURES_TREES.
 #ifndef NODE_CLI_FILES_ARCHIVE_H
 #define NODE_CLI_FILES_ARCHIVE_H
 
@@ -62,7 +66,8 @@ struct archive_target {
     // NULL for all. If set, the sender is not trusted: any other entry is an error, and links are made last,
     // only if they lead to a file that this archive has delivered or to a folder that it has created.
     const struct expected_files *expected;
-    bool keeps_order; // with ARCHIVE_REPLACE: a file from a later request stays (request_order.h)
+    bool allows_any_link; // for what an operator has signed; otherwise only inner links are valid
+    bool keeps_order;     // with ARCHIVE_REPLACE: a file from a later request stays (request_order.h)
     // Results
     size_t file_count, superseded_count, omitted_link_count;
     char omitted_links[ARCHIVE_ERROR_SIZE]; // their paths, as far as they fit

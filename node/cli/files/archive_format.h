@@ -3,10 +3,11 @@
 #define NODE_CLI_FILES_ARCHIVE_FORMAT_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <string.h>
 
-enum { VERSION = 1, HEADER_SIZE = 12, MODE_MASK = 0777 };
-enum { TYPE_END = 0, TYPE_FILE = 'f', TYPE_FOLDER = 'd', TYPE_LINK = 'l' };
+enum { VERSION = 1, HEADER_SIZE = 12, EXTENT_SIZE = 16, MODE_MASK = 0777 };
+enum { TYPE_END = 0, TYPE_FILE = 'f', TYPE_FOLDER = 'd', TYPE_LINK = 'l', TYPE_SPARSE = 's' };
 
 #define LINK_LEAVES "the link leads out of its folder"
 #define PATH_LEAVES "the path leads out of its folder"
@@ -17,6 +18,15 @@ static inline bool is_dots(const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
 }
+
+static inline bool is_zero(const uint8_t *data, size_t size)
+{
+    return !size || (!*data && memcmp(data, data + 1, size - 1) == 0);
+}
+
+// Returns the offset of the first 4 KiB from `at` on that are not all zero or cannot be read, or else `end`.
+// Reads no holes. Moves the file's position.
+uint64_t archive_skip_zeros(int fd, uint64_t at, uint64_t end);
 
 // Returns true if `path` is relative and climbs only at its start, by at most `depth` folders.
 static inline bool stays_within(const char *path, size_t depth)

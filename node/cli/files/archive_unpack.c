@@ -28,13 +28,14 @@ struct file_id {
 };
 
 struct archive_unpacker {
-    enum unpacker_state { AT_VERSION, AT_HEADER, AT_NAME, AT_TARGET, AT_CONTENTS, AT_END } state;
+    enum unpacker_state { AT_VERSION, AT_HEADER, AT_NAME, AT_TARGET, AT_EXTENT, AT_CONTENTS, AT_END } state;
     uint64_t left_bytes; // of the state's field
     struct buffer field; // except for contents
     uint8_t type;
     mode_t mode, umask;
     uint64_t size_bytes;
-    int fd; // the file that is written or compared, or -1
+    uint64_t sparse_bytes; // of a sparse file, after the current extent
+    int fd;                // the file that is written or compared, or -1
     bool is_comparing;
     struct file_update update; // has a path while `fd` is a temporary file
     char top[NAME_MAX + 1];    // the name of the newest top entry before `rename`
@@ -179,7 +180,26 @@ static bool open_file(struct archive_target *target, const struct level *level)
         error = open_temporary(target, level,
                                S_ISREG(old.st_mode) && safe_path_may_inherit(level->fd, &old) ? &old : NULL);
     }
-    return error ? fail(target, strerror(-error)) : expect(unpacker, AT_CONTENTS, unpacker->size_bytes);
+    unpacker->sparse_bytes = unpacker->type == TYPE_SPARSE ? unpacker->size_bytes : 0;
+    return error ? fail(target, strerror(-error))
+                 : expect(unpacker, AT_CONTENTS, unpacker->size_bytes - unpacker->sparse_bytes);
+}
+
+static bool on_extent(struct archive_target *target)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    struct reader extent = reader_of(buffer_view(&unpacker->field));
+    const uint64_t hole = reader_u64(&extent), size = reader_u64(&extent), left = unpacker->sparse_bytes;
+    if (!(hole | size) || left > INT64_MAX || hole > left || size > left - hole)
+        return fail(target, MALFORMED);
+    const uint64_t start = unpacker->size_bytes - left, end = start + hole;
+    if (unpacker->is_comparing && archive_skip_zeros(unpacker->fd, start, end) != end)
+        return fail(target, DIFFERS);
+    if ((!unpacker->is_comparing && ftruncate(unpacker->fd, (off_t)end) != 0) ||
+        lseek(unpacker->fd, (off_t)end, SEEK_SET) < 0)
+        return fail(target, strerror(errno));
+    unpacker->sparse_bytes -= hole + size;
+    return expect(unpacker, AT_CONTENTS, size);
 }
 
 static bool add_to_file(struct archive_target *target, struct bytes data)
@@ -259,7 +279,7 @@ static bool on_link(struct archive_target *target, const struct level *level, co
 {
     struct archive_unpacker *unpacker = target->unpacker;
     const size_t floor = target->rename != NULL; // a renamed entry is the whole destination
-    if (unpacker->depth < floor || !stays_within(text, unpacker->depth - floor))
+    if (unpacker->depth < floor || !(target->allows_any_link || stays_within(text, unpacker->depth - floor)))
         return fail(target, LINK_LEAVES);
     if (!target->expected || has_link(level, text))
         return make_link(target, level, text);
@@ -382,6 +402,7 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
                                                         : "this file was not requested");
     switch (unpacker->type) {
     case TYPE_FILE:
+    case TYPE_SPARSE:
         return open_file(target, level);
     case TYPE_FOLDER:
         return unpacker->size_bytes ? fail(target, MALFORMED) : make_folder(target, level);
@@ -400,7 +421,9 @@ static bool on_field(struct archive_target *target)
     if (unpacker->state == AT_HEADER)
         return on_header(target, level);
     if (unpacker->state == AT_CONTENTS)
-        return end_file(target, level);
+        return unpacker->sparse_bytes ? expect(unpacker, AT_EXTENT, EXTENT_SIZE) : end_file(target, level);
+    if (unpacker->state == AT_EXTENT)
+        return on_extent(target);
     buffer_add_u8(&unpacker->field, 0);
     const char *text = (const char *)unpacker->field.data;
     if (unpacker->state == AT_END || strlen(text) + 1 != unpacker->field.size)

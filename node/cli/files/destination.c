@@ -169,10 +169,12 @@ static int install(const char *files, const char *path)
     CLEANUP(place_close) struct place place = {.path.use = SAFE_PATH_WRITE};
     AUTO_FREE char *contents = print_new("%s/.", files);
     struct archive_source source = {.paths = (const char *[]){contents}, .path_count = 1};
-    RETURN_IF_ERROR(place_open(
-        &place,
-        &(struct destination){.path = path, .target = {.policy = ARCHIVE_REPLACE, .keeps_order = true}},
-        false));
+    RETURN_IF_ERROR(
+        place_open(&place,
+                   &(struct destination){
+                       .path = path,
+                       .target = {.policy = ARCHIVE_REPLACE, .allows_any_link = true, .keeps_order = true}},
+                   false));
     place_fill(&place, archive_pack, &source);
     if (place.target.superseded_count)
         print_line("left %s alone that a later `katydid cp` has written",

@@ -217,6 +217,7 @@ static void unpack_archive(const struct content_stream *stream, const char *fold
 {
     struct archive_target target = {.directory =
                                         open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
+    target.allows_any_link = strcmp(folder, ".") == 0; // attached files, as opposed to an upstream run's
     if (target.directory < 0)
         fail_at(folder);
     if (files_space_bytes(target.directory) < stream->ref.size_bytes)
