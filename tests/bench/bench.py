@@ -26,6 +26,7 @@ import ad_hoc  # noqa: E402
 import at_most_once  # noqa: E402
 import batches  # noqa: E402
 import budgets  # noqa: E402
+import copies  # noqa: E402
 import devices  # noqa: E402
 import events  # noqa: E402
 import files  # noqa: E402
@@ -315,6 +316,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
+         "copy-tree": copies.measure_tree, "copy-file": copies.measure_file,
          "events": events.measure, "files": files.measure, "file-memory": files.measure_memory,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size, "mass-exec": workers.measure_exec, "silent-exec": workers.measure_silence,
