@@ -179,6 +179,9 @@ static const struct command_option *exec_option(size_t index)
 
 static const struct command_option CP[] = {
     {"recursive", NULL, .help = "accepted as by scp; folders are always copied", .letter = 'r'},
+    {"mode", "OCTAL|source", .help = "give all files this mode, or that of their source"},
+    {"owner", "USER[:GROUP]", .help = "give all files, and new folders, this owner"},
+    {"dry-run", NULL, .help = "transfer and compare the files, and only list what would change"},
 };
 
 // Returns the options of `exec` that `cp` takes too.
@@ -187,7 +190,7 @@ static const struct command_option *cp_option(size_t index)
     static struct job_keys_subset subset = {
         .names = "user,workers,rolling,canary,rolling-wait,max-failures,priority"};
     for (size_t i = 0; i < COUNT_OF(EXEC); i++)
-        if (!name_is_listed(EXEC[i].name, "stdin,no-stdin") && !index--)
+        if (!name_is_listed(EXEC[i].name, "stdin,no-stdin,dry-run") && !index--)
             return &EXEC[i];
     return job_keys_subset_option(&subset, index);
 }
@@ -334,10 +337,11 @@ static const struct command COMMANDS[] = {
             "copy files to or from all matching nodes",
             .example = "cp model.bin :/opt/app/ --where role=device", COMMAND_OPTIONS(CP),
             .more_options = cp_option,
-            .details = "One side is :PATH for all matching nodes, or NODE:PATH for one. Relative paths there "
-                       "start at the user's home, and sources may have wildcards. "
-                       "Files from :PATH go to DEST/NODE. A DEST that ends with a slash is created. Each "
-                       "file is replaced atomically and keeps its mode. Exits as `exec` does."),
+            .details =
+                "One side is :PATH for all matching nodes, or NODE:PATH for one. Relative paths there "
+                "start at the user's home, and sources may have wildcards. "
+                "Files from :PATH go to DEST/NODE. A DEST that ends with a slash is created. Each "
+                "file that differs is replaced atomically, and keeps its permissions. Exits as `exec` does."),
     COMMAND("emit", commands_emit, "NAME [-]", 1, 2,
             "emit an event, which starts the jobs that listen for it", .example = "emit deploy --data v42",
             COMMAND_OPTIONS(EMIT),

@@ -10,7 +10,7 @@
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/upgrade_step.h"
-#include "node/cli/files/destination.h"
+#include "node/cli/files/copy_step.h"
 #include "node/cli/files/files_process.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -96,8 +96,8 @@ int command_main(int argc, char **argv)
         return print_failure("cannot initialize libsodium: is a source of entropy available?");
     if (argc == 2 && strcmp(argv[1], FILES_HELPER_ARGUMENT) == 0)
         files_process_main();
-    if (argc > 1 && strcmp(argv[1], DESTINATION_ARGUMENT) == 0)
-        return destination_main(argc - 2, argv + 2);
+    if (argc > 1 && strcmp(argv[1], COPY_STEP_ARGUMENT) == 0)
+        return copy_step_main(argc - 2, argv + 2);
     if (argc > 1 && strcmp(argv[1], HOT_UPGRADE_STEP) == 0)
         return flush_output(upgrade_step_main(argc - 2, argv + 2));
     defer_to_upgrade(argv);

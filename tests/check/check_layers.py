@@ -23,7 +23,7 @@ LAYERS = [
 RESULT_RULES = [
     (r'"json"', "command.c command_main.c"),
     # Their text needs other requests or other handling of a run's output than their JSON.
-    (r"\bresult_is_json\b", "exec.c members.c status.c"),
+    (r"\bresult_is_json\b", "cp.c exec.c members.c status.c"),
     (r"\b(result_write|result_add|json_dumpfd?)\(", "json_schema.c sign.c"),
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')

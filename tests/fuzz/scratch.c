@@ -27,6 +27,12 @@ int __wrap_fdatasync(int fd)
     return __wrap_fsync(fd);
 }
 
+int __wrap_syncfs(int fd);
+int __wrap_syncfs(int fd)
+{
+    return __wrap_fsync(fd);
+}
+
 static void remove_all(void)
 {
     file_close_fd(&directory);

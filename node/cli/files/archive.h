@@ -19,6 +19,7 @@
 
 #include "node/cli/client/content_stream.h"
 #include "node/cli/files/expected_files.h"
+#include "node/cli/files/file_install.h"
 
 // For the stored path, these count as wildcards even in a name that exists, so that the node has no choice.
 #define ARCHIVE_WILDCARDS "*?[\\"
@@ -51,25 +52,26 @@ content_stream_producer archive_pack;          // the context is a struct archiv
 enum archive_policy {
     ARCHIVE_CREATE, // for a folder that is discarded after a failure: writes in place, and an existing file
                     // is an error
-    // With these, each file appears atomically and durably.
+    // With these, each file appears atomically and durably, and an equal one is left alone (file_install.h).
     ARCHIVE_KEEP,    // an existing file is an error unless it is equal
-    ARCHIVE_REPLACE, // an existing file passes on its mode and, if permitted, its owner
+    ARCHIVE_REPLACE, // an existing file passes on its permissions
 };
 
 // Existing folders are merged, links are never followed, and the umask applies. An entry that another user
 // has planted (safe_path.h) is an error.
 struct archive_target {
     // The caller sets these and zeroes the rest.
-    int directory; // borrowed
+    int directory; // borrowed; in a dry run, -1 if it does not exist
     enum archive_policy policy;
     const char *rename; // NULL, or the name for the archive's top entry, which must be the only one
     // NULL for all. If set, the sender is not trusted: any other entry is an error, and links are made last,
     // only if they lead to a file that this archive has delivered or to a folder that it has created.
     const struct expected_files *expected;
-    bool allows_any_link; // for what an operator has signed; otherwise only inner links are valid
-    bool keeps_order;     // with ARCHIVE_REPLACE: a file from a later request stays (request_order.h)
+    bool allows_any_link;           // for what an operator has signed; otherwise only inner links are valid
+    struct install_options options; // not for ARCHIVE_CREATE
+    struct rename_batch *batch; // borrowed, and the caller commits it; with NULL, archive_finish() commits
     // Results
-    size_t file_count, superseded_count, omitted_link_count;
+    size_t file_count, omitted_link_count;
     char omitted_links[ARCHIVE_ERROR_SIZE]; // their paths, as far as they fit
     bool has_unexpected;                    // that is the error
     char error[ARCHIVE_ERROR_SIZE];         // "PATH: cause"
@@ -84,8 +86,5 @@ content_stream_consumer archive_unpack; // the context is a struct archive_targe
 // Releases the target; call it also after a failure. Returns true if a whole archive was unpacked, and
 // otherwise sets `error`.
 bool archive_finish(struct archive_target *target);
-
-// From now on, a signal that ends the process first removes the temporary file of an unpacking.
-void archive_handle_signals(void);
 
 #endif

@@ -1,4 +1,4 @@
-// archive_format.h - what packing and unpacking share. Private to the two files that implement archive.h.
+// archive_format.h - what packing and unpacking share. Private to the files that implement archive.h.
 #ifndef NODE_CLI_FILES_ARCHIVE_FORMAT_H
 #define NODE_CLI_FILES_ARCHIVE_FORMAT_H
 

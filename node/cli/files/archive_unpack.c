@@ -3,20 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "node/cli/files/archive_format.h"
-#include "node/cli/files/request_order.h"
 #include "node/cli/files/safe_path.h"
-#include "node/os/atomic_file_update.h"
 #include "node/os/file.h"
-
-#define REQUEST_ATTRIBUTE "user.katydid.requested" // see request_order.h
 
 static const char MALFORMED[] = "the archive is malformed",
                   DIFFERS[] = "a different file of this name exists; --force replaces it";
@@ -34,53 +28,59 @@ struct archive_unpacker {
     uint8_t type;
     mode_t mode, umask;
     uint64_t size_bytes;
-    uint64_t sparse_bytes; // of a sparse file, after the current extent
-    int fd;                // the file that is written or compared, or -1
-    bool is_comparing;
-    struct file_update update; // has a path while `fd` is a temporary file
-    char top[NAME_MAX + 1];    // the name of the newest top entry before `rename`
-    struct buffer delivered;   // of a download: a struct file_id for each file and each new folder
-    struct buffer links;       // of a download, yet to be made: path | NUL | target | NUL
+    uint64_t sparse_bytes;    // of a sparse file, after the current extent
+    int fd;                   // with ARCHIVE_CREATE, the file that is written, or -1
+    struct file_install file; // with the other policies
+    struct rename_batch *batch, own_batch;
+    struct buffer path;      // see path_of()
+    char top[NAME_MAX + 1];  // the name of the newest top entry before `rename`
+    struct buffer delivered; // of a download: a struct file_id for each file and each new folder
+    struct buffer links;     // of a download, yet to be made: path | NUL | target | NUL
     size_t depth;
     struct level {
-        int fd;
+        int fd;                  // in a dry run, -1 for a new folder
         char name[NAME_MAX + 1]; // of the newest entry
     } levels[ARCHIVE_DEPTH_MAX + 1];
 };
 
-static const struct file_update *volatile unfinished;
-
-static void on_signal(int number)
+// Returns the path of the newest entry, which is valid until the next call. That of a folder which has just
+// been entered ends with a slash.
+static const char *path_of(struct archive_unpacker *unpacker)
 {
-    if (unfinished)
-        unlinkat(unfinished->directory, unfinished->temporary, 0);
-    signal(number, SIG_DFL);
-    raise(number);
-}
-
-void archive_handle_signals(void)
-{
-    static const int NUMBERS[] = {SIGHUP, SIGINT, SIGTERM};
-    for (size_t i = 0; i < COUNT_OF(NUMBERS); i++)
-        if (signal(NUMBERS[i], on_signal) == SIG_IGN)
-            signal(NUMBERS[i], SIG_IGN);
-}
-
-// Appends the path of the newest entry, and a NUL.
-static void add_path(const struct archive_unpacker *unpacker, struct buffer *out)
-{
-    for (size_t i = 0; i <= unpacker->depth && unpacker->levels[i].name[0]; i++)
-        buffer_add_format(out, "%s%s", i ? "/" : "", unpacker->levels[i].name);
-    buffer_add_u8(out, 0);
+    buffer_clear(&unpacker->path);
+    for (size_t i = 0; i <= unpacker->depth; i++) {
+        buffer_add_text(&unpacker->path, unpacker->levels[i].name);
+        buffer_add_u8(&unpacker->path, i < unpacker->depth ? '/' : 0);
+    }
+    return (const char *)unpacker->path.data;
 }
 
 static bool fail(struct archive_target *target, const char *cause)
 {
-    CLEANUP(buffer_deinit) struct buffer path = {0};
-    add_path(target->unpacker, &path);
-    snprintf(target->error, sizeof target->error, "%.400s%s%s", (const char *)path.data,
-             path.size > 1 ? ": " : "", cause);
+    const char *path = path_of(target->unpacker);
+    snprintf(target->error, sizeof target->error, "%.400s%s%s", path, *path ? ": " : "", cause);
     return false;
+}
+
+// Fails unless `error`, which is as in file_install.h, is 0.
+static bool check(struct archive_target *target, int error)
+{
+    if (error == -EEXIST && target->policy == ARCHIVE_KEEP)
+        return fail(target, DIFFERS);
+    return !error ||
+           fail(target, error == -EAGAIN ? "changed while it was compared; try again" : strerror(-error));
+}
+
+static bool commit(struct archive_target *target)
+{
+    if (!rename_batch_commit(target->unpacker->batch) && !target->error[0])
+        snprintf(target->error, sizeof target->error, "%s", target->unpacker->batch->error);
+    return !target->error[0];
+}
+
+static bool commit_if_full(struct archive_target *target)
+{
+    return rename_batch_percent(target->unpacker->batch) < 100 || commit(target);
 }
 
 static bool expect(struct archive_unpacker *unpacker, enum unpacker_state state, uint64_t size_bytes)
@@ -118,71 +118,75 @@ static bool enter_folder(struct archive_target *target, struct level *level)
     return expect(target->unpacker, AT_HEADER, HEADER_SIZE);
 }
 
+static void sweep(const struct archive_target *target, int folder)
+{
+    if (target->policy != ARCHIVE_CREATE && !target->options.is_dry)
+        rename_batch_sweep(folder);
+}
+
 static bool make_folder(struct archive_target *target, struct level *level)
 {
-    const bool is_new = mkdirat(level->fd, level->name, target->unpacker->mode | S_IRWXU) == 0;
+    struct archive_unpacker *unpacker = target->unpacker;
+    if (target->options.is_dry && !file_exists(level->fd, level->name)) {
+        unpacker->levels[++unpacker->depth] = (struct level){.fd = -1};
+        copy_changes_add(unpacker->batch->changes, COPY_CREATED, path_of(unpacker));
+        return expect(unpacker, AT_HEADER, HEADER_SIZE);
+    }
+    const bool is_new = mkdirat(level->fd, level->name, unpacker->mode | S_IRWXU) == 0;
     if (!is_new && errno != EEXIST)
         return fail(target, strerror(errno));
     if (!enter_folder(target, level))
         return false;
-    if (is_new)
-        note_delivered(target, level[1].fd);
-    return true;
+    if (!is_new) {
+        sweep(target, level[1].fd);
+        return true;
+    }
+    note_delivered(target, level[1].fd);
+    copy_changes_add(unpacker->batch->changes, COPY_CREATED, path_of(unpacker));
+    return target->policy == ARCHIVE_CREATE ||
+           (check(target, install_set_owner(&target->options, level[1].fd, "")) &&
+            check(target, rename_batch_sync(unpacker->batch, level->fd)));
 }
 
 static bool leave_folder(struct archive_target *target, struct level *level)
 {
-    if (target->policy != ARCHIVE_CREATE && fsync(level->fd) != 0 && errno != EINVAL)
-        return fail(target, strerror(errno));
     if (!target->unpacker->depth)
         return expect(target->unpacker, AT_END, 1);
-    close(level->fd);
+    file_close_fd(&level->fd);
     target->unpacker->depth--;
     return expect(target->unpacker, AT_HEADER, HEADER_SIZE);
 }
 
-// Returns 0 or -errno. `old` is the file that will be replaced, or NULL.
-static int open_temporary(struct archive_target *target, const struct level *level, const struct stat *old)
+// Describes the file or link that the newest entry replaces. Leaves `old` zeroed if there is none.
+static bool inspect_old(struct archive_target *target, const struct level *level, struct stat *old)
 {
-    struct archive_unpacker *unpacker = target->unpacker;
-    unpacker->update = (struct file_update){.directory = level->fd, .path = level->name};
-    const int error = file_update_begin(&unpacker->update);
-    const int fd = unpacker->fd = unpacker->update.fd;
-    if (error)
-        return error;
-    unfinished = &unpacker->update;
-    if (target->keeps_order) // not all file systems have attributes
-        (void)fsetxattr(fd, REQUEST_ATTRIBUTE, request_order_own(), strlen(request_order_own()), 0);
-    mode_t mode = old ? old->st_mode & MODE_MASK : unpacker->mode & ~unpacker->umask;
-    if (old && fchown(fd, old->st_uid, old->st_gid) != 0 && fchown(fd, (uid_t)-1, old->st_gid) != 0)
-        mode &= ~(mode_t)S_IRWXG | mode << 3;                    // the new group gains no rights
-    return fchmod(fd, mode) == 0 || errno == EPERM ? 0 : -errno; // FAT has no modes
+    if (fstatat(level->fd, level->name, old, AT_SYMLINK_NOFOLLOW) != 0)
+        return errno == ENOENT || level->fd < 0 || fail(target, strerror(errno));
+    if (safe_path_is_planted(level->fd, old))
+        return fail(target, SAFE_PATH_PLANTED);
+    return S_ISREG(old->st_mode) || S_ISLNK(old->st_mode) ||
+           fail(target, "a folder or special file has the name of this file");
 }
 
 static bool open_file(struct archive_target *target, const struct level *level)
 {
     struct archive_unpacker *unpacker = target->unpacker;
-    struct stat old = {0};
-    const bool exists = fstatat(level->fd, level->name, &old, AT_SYMLINK_NOFOLLOW) == 0;
-    if (exists && safe_path_is_planted(level->fd, &old))
-        return fail(target, SAFE_PATH_PLANTED);
-    if (exists && !S_ISREG(old.st_mode) && !S_ISLNK(old.st_mode))
-        return fail(target, "a folder or special file has the name of this file");
-    unpacker->is_comparing = exists && target->policy == ARCHIVE_KEEP;
-    if (unpacker->is_comparing && (uint64_t)old.st_size != unpacker->size_bytes)
-        return fail(target, DIFFERS);
-    int error;
-    if (unpacker->is_comparing || target->policy == ARCHIVE_CREATE) {
-        const int flags = unpacker->is_comparing ? O_RDONLY : O_WRONLY | O_CREAT | O_EXCL;
-        unpacker->fd = openat(level->fd, level->name, flags | O_NOFOLLOW | O_CLOEXEC, unpacker->mode);
-        error = unpacker->fd < 0 ? -errno : 0;
-    } else {
-        error = open_temporary(target, level,
-                               S_ISREG(old.st_mode) && safe_path_may_inherit(level->fd, &old) ? &old : NULL);
-    }
     unpacker->sparse_bytes = unpacker->type == TYPE_SPARSE ? unpacker->size_bytes : 0;
-    return error ? fail(target, strerror(-error))
-                 : expect(unpacker, AT_CONTENTS, unpacker->size_bytes - unpacker->sparse_bytes);
+    expect(unpacker, AT_CONTENTS, unpacker->size_bytes - unpacker->sparse_bytes);
+    if (target->policy == ARCHIVE_CREATE) {
+        unpacker->fd =
+            openat(level->fd, level->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, unpacker->mode);
+        return unpacker->fd >= 0 || fail(target, strerror(errno));
+    }
+    unpacker->file = (struct file_install){.options = &target->options,
+                                           .batch = unpacker->batch,
+                                           .folder = level->fd,
+                                           .name = level->name,
+                                           .path = path_of(unpacker),
+                                           .source_mode = unpacker->mode,
+                                           .umask = unpacker->umask,
+                                           .size_bytes = unpacker->size_bytes};
+    return inspect_old(target, level, &unpacker->file.old) && check(target, install_open(&unpacker->file));
 }
 
 static bool on_extent(struct archive_target *target)
@@ -192,61 +196,34 @@ static bool on_extent(struct archive_target *target)
     const uint64_t hole = reader_u64(&extent), size = reader_u64(&extent), left = unpacker->sparse_bytes;
     if (!(hole | size) || left > INT64_MAX || hole > left || size > left - hole)
         return fail(target, MALFORMED);
-    const uint64_t start = unpacker->size_bytes - left, end = start + hole;
-    if (unpacker->is_comparing && archive_skip_zeros(unpacker->fd, start, end) != end)
-        return fail(target, DIFFERS);
-    if ((!unpacker->is_comparing && ftruncate(unpacker->fd, (off_t)end) != 0) ||
-        lseek(unpacker->fd, (off_t)end, SEEK_SET) < 0)
-        return fail(target, strerror(errno));
+    const off_t end = (off_t)(unpacker->size_bytes - left + hole);
     unpacker->sparse_bytes -= hole + size;
-    return expect(unpacker, AT_CONTENTS, size);
+    expect(unpacker, AT_CONTENTS, size);
+    if (target->policy != ARCHIVE_CREATE)
+        return check(target, install_skip(&unpacker->file, hole));
+    return (ftruncate(unpacker->fd, end) == 0 && lseek(unpacker->fd, end, SEEK_SET) >= 0) ||
+           fail(target, strerror(errno));
 }
 
 static bool add_to_file(struct archive_target *target, struct bytes data)
 {
-    if (target->unpacker->is_comparing) {
-        AUTO_FREE uint8_t *old = base_resize(NULL, data.size, 1);
-        return (read(target->unpacker->fd, old, data.size) == (ssize_t)data.size &&
-                memcmp(old, data.data, data.size) == 0) ||
-               fail(target, DIFFERS);
-    }
-    const int error = file_write(target->unpacker->fd, data);
-    return !error || fail(target, strerror(-error));
+    return check(target, target->policy == ARCHIVE_CREATE ? file_write(target->unpacker->fd, data)
+                                                          : install_write(&target->unpacker->file, data));
 }
 
-static int close_file(struct archive_unpacker *unpacker, int error)
-{
-    if (unpacker->update.path)
-        error = file_update_finish(&unpacker->update, error);
-    unfinished = NULL;
-    unpacker->update.path = NULL;
-    file_close_fd(&unpacker->fd);
-    return error;
-}
-
-static bool has_later_file(const struct level *level)
-{
-    char other[INSTANT_TEXT_SIZE] = "";
-    CLEANUP(file_close_fd)
-    int fd = openat(level->fd, level->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    return fd >= 0 && !is_planted(level, fd) &&
-           fgetxattr(fd, REQUEST_ATTRIBUTE, other, sizeof other - 1) > 0 && request_order_is_later(other);
-}
-
-static bool end_file(struct archive_target *target, const struct level *level)
+static bool end_file(struct archive_target *target)
 {
     struct archive_unpacker *unpacker = target->unpacker;
-    // Syncing first leaves another process almost no time between the check and the rename.
-    int error = target->keeps_order && fsync(unpacker->fd) != 0 ? -errno : 0;
-    if (!error && target->keeps_order && has_later_file(level)) {
-        close_file(unpacker, -ECANCELED);
-        target->superseded_count++;
-    } else {
-        note_delivered(target, unpacker->fd);
-        error = close_file(unpacker, error);
-        target->file_count += !error;
-    }
-    return error ? fail(target, strerror(-error)) : expect(unpacker, AT_HEADER, HEADER_SIZE);
+    struct file_install *file = &unpacker->file;
+    if (!check(target, install_finish(file)))
+        return false;
+    note_delivered(target, unpacker->fd >= 0   ? unpacker->fd
+                           : file->new_fd >= 0 ? file->new_fd
+                                               : file->old_fd);
+    file_close_fd(&unpacker->fd);
+    install_close(file);
+    target->file_count++;
+    return commit_if_full(target) && expect(unpacker, AT_HEADER, HEADER_SIZE);
 }
 
 static bool has_link(const struct level *level, const char *text)
@@ -257,21 +234,29 @@ static bool has_link(const struct level *level, const char *text)
 
 static bool make_link(struct archive_target *target, const struct level *level, const char *text)
 {
-    char temporary[32];
-    CLEANUP(file_close_fd) int fd = openat(level->fd, level->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (fd >= 0 && is_planted(level, fd))
-        return fail(target, SAFE_PATH_PLANTED);
-    if (fd >= 0 && has_link(level, text))
+    struct rename_batch *batch = target->unpacker->batch;
+    const char *path = path_of(target->unpacker), *temporary;
+    struct stat old = {0};
+    if (target->policy == ARCHIVE_CREATE)
+        return symlinkat(text, level->fd, level->name) == 0 || fail(target, strerror(errno));
+    if (!inspect_old(target, level, &old))
+        return false;
+    enum copy_change change = old.st_mode ? COPY_UPDATED : COPY_CREATED;
+    if (has_link(level, text))
+        change = install_has_owner(&target->options, &old) ? COPY_UNCHANGED : COPY_PERMISSIONS;
+    if (change == COPY_UNCHANGED || target->options.is_dry) {
+        copy_changes_add(batch->changes, change, path);
         return true;
-    if (target->policy != ARCHIVE_REPLACE)
-        return symlinkat(text, level->fd, level->name) == 0 ||
-               fail(target, errno == EEXIST && target->policy == ARCHIVE_KEEP ? DIFFERS : strerror(errno));
-    snprintf(temporary, sizeof temporary, ".katydid-link.%d", (int)getpid());
-    if (symlinkat(text, level->fd, temporary) == 0 &&
-        renameat(level->fd, temporary, level->fd, level->name) == 0)
-        return true;
-    fail(target, strerror(errno));
-    unlinkat(level->fd, temporary, 0);
+    }
+    if (old.st_mode && target->policy == ARCHIVE_KEEP)
+        return fail(target, DIFFERS);
+    if (!check(target, rename_batch_add(batch, level->fd, path, change, &temporary)))
+        return false;
+    if (check(target, symlinkat(text, level->fd, temporary) == 0 ? 0 : -errno) &&
+        check(target, install_set_owner(&target->options, level->fd, temporary)) &&
+        check(target, rename_batch_sync(batch, level->fd)))
+        return commit_if_full(target);
+    rename_batch_drop(batch);
     return false;
 }
 
@@ -281,9 +266,10 @@ static bool on_link(struct archive_target *target, const struct level *level, co
     const size_t floor = target->rename != NULL; // a renamed entry is the whole destination
     if (unpacker->depth < floor || !(target->allows_any_link || stays_within(text, unpacker->depth - floor)))
         return fail(target, LINK_LEAVES);
-    if (!target->expected || has_link(level, text))
+    if (!target->expected || target->options.is_dry || has_link(level, text))
         return make_link(target, level, text);
-    add_path(unpacker, &unpacker->links);
+    buffer_add_text(&unpacker->links, path_of(unpacker));
+    buffer_add_u8(&unpacker->links, 0);
     buffer_add(&unpacker->links, text, strlen(text) + 1);
     return unpacker->links.size <= LINK_BYTES_MAX ||
            fail(target, "too many links; download fewer folders at once");
@@ -331,6 +317,8 @@ static bool make_deferred_links(struct archive_target *target)
         CLEANUP(buffer_deinit) struct buffer links = unpacker->links;
         unpacker->links = (struct buffer){0};
         size = links.size;
+        if (size && !commit(target)) // the targets need their final names
+            return false;
         for (struct reader list = reader_of(buffer_view(&links)); list.rest.size;) {
             const char *path = next_text(&list);
             if (!try_link(target, unpacker->levels, path, next_text(&list)))
@@ -421,7 +409,7 @@ static bool on_field(struct archive_target *target)
     if (unpacker->state == AT_HEADER)
         return on_header(target, level);
     if (unpacker->state == AT_CONTENTS)
-        return unpacker->sparse_bytes ? expect(unpacker, AT_EXTENT, EXTENT_SIZE) : end_file(target, level);
+        return unpacker->sparse_bytes ? expect(unpacker, AT_EXTENT, EXTENT_SIZE) : end_file(target);
     if (unpacker->state == AT_EXTENT)
         return on_extent(target);
     buffer_add_u8(&unpacker->field, 0);
@@ -442,6 +430,9 @@ static struct archive_unpacker *get_unpacker(struct archive_target *target)
         *ON_DEMAND(target->unpacker) = (struct archive_unpacker){
             .left_bytes = 1, .umask = umask(077), .fd = -1, .levels[0].fd = target->directory};
         umask(target->unpacker->umask);
+        target->unpacker->batch = target->batch ? target->batch : &target->unpacker->own_batch;
+        target->unpacker->batch->must_be_new = target->policy == ARCHIVE_KEEP;
+        sweep(target, target->directory);
     }
     return target->unpacker;
 }
@@ -469,9 +460,14 @@ bool archive_finish(struct archive_target *target)
     struct archive_unpacker *unpacker = get_unpacker(target);
     if (!target->error[0] && unpacker->state != AT_END)
         fail(target, "the archive is incomplete");
-    close_file(unpacker, -ECANCELED);
+    file_close_fd(&unpacker->fd);
+    install_close(&unpacker->file);
+    if (!target->batch)
+        (void)commit(target);
+    rename_batch_deinit(&unpacker->own_batch);
     while (unpacker->depth)
-        close(unpacker->levels[unpacker->depth--].fd);
+        file_close_fd(&unpacker->levels[unpacker->depth--].fd);
+    buffer_deinit(&unpacker->path);
     buffer_deinit(&unpacker->field);
     buffer_deinit(&unpacker->delivered);
     buffer_deinit(&unpacker->links);

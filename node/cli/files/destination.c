@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,7 +11,6 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
 #include "node/os/file.h"
-#include "node/runner/exec/environment.h"
 #include "node/runner/sandbox/confine_process.h"
 
 struct place {
@@ -30,7 +28,7 @@ static void place_close(struct place *place)
     free(place->text);
 }
 
-static int place_open(struct place *place, const struct destination *destination, bool is_folder)
+static int place_open(struct place *place, struct destination *destination, bool is_folder)
 {
     const char *path = destination->path, *subfolder = destination->subfolder;
     const char *separator = (is_folder || subfolder) && path[strlen(path) - 1] != '/' ? "/" : "";
@@ -38,44 +36,53 @@ static int place_open(struct place *place, const struct destination *destination
         return print_failure("`%s` cannot be the name of a folder", subfolder);
     place->text = print_new("%s%s%s%s", path, separator, subfolder ? subfolder : "", subfolder ? "/" : "");
     place->target = destination->target;
+    place->target.batch = &destination->batch;
+    const struct install_options *options = &place->target.options;
+    place->path.creates = options->is_dry                              ? SAFE_PATH_NEVER
+                          : rename_batch_is_large(&destination->batch) ? SAFE_PATH_UNSYNCED
+                                                                       : SAFE_PATH_DURABLY;
     const bool is_safe = safe_path_open(&place->path, place->text);
     place->target.directory = is_safe ? openat(place->path.folder, ".", O_RDONLY | O_CLOEXEC) : -1;
     const char *cause = is_safe ? strerror(errno) : place->path.error;
+    const bool would_create = options->is_dry && place->path.is_new && errno == ENOENT;
     safe_path_close(&place->path);
     if (place->target.directory < 0)
-        return print_failure("%s: %s", place->text, cause);
+        return would_create ? COMMAND_DONE : print_failure("%s: %s", place->text, cause);
+    const int error = place->path.is_new ? install_set_owner(options, place->target.directory, "") : 0;
+    if (error)
+        return print_failure("%s: cannot set the owner: %s", place->text, strerror(-error));
     place->target.rename = strcmp(place->path.name, ".") == 0 ? NULL : place->path.name;
-    archive_handle_signals();
+    rename_batch_handle_signals();
     return COMMAND_DONE;
 }
 
 static void fill_confined(void *context)
 {
     struct place *place = context;
-    const int error = confine_writes(place->target.directory);
+    const int error = confine_writes(place->target.options.is_dry ? -1 : place->target.directory);
     if (error)
         snprintf(place->target.error, ARCHIVE_ERROR_SIZE, "Landlock has failed: %s", strerror(-error));
     else
         place->produce(place->context, archive_unpack, &place->target);
 }
 
-// Unpacks an archive in a thread of its own, because a confinement cannot be left. That thread gets the
-// signals.
+// Unpacks an archive in a thread of its own, because a confinement cannot be left. Linux gives signals to the
+// main thread, which can remove all temporaries.
 static void place_fill(struct place *place, content_stream_producer *produce, void *context)
 {
     uv_thread_t thread;
-    sigset_t all, before;
+    struct rename_batch *batch = place->target.batch;
+    if (rename_batch_percent(batch) >= 75)
+        (void)rename_batch_commit(batch); // the batch keeps the error
+    batch->floor = batch->count;
     place->produce = produce;
     place->context = context;
     const int error = uv_thread_create(&thread, fill_confined, place);
-    if (error) {
+    if (error)
         snprintf(place->target.error, ARCHIVE_ERROR_SIZE, "cannot start a thread: %s", uv_strerror(error));
-        return;
-    }
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before);
-    uv_thread_join(&thread);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    else
+        uv_thread_join(&thread);
+    batch->floor = 0;
 }
 
 // `cause` is why the source has failed, or "".
@@ -161,38 +168,32 @@ int destination_download(struct destination *destination, struct session *sessio
     return COMMAND_FAILED;
 }
 
-static int install(const char *files, const char *path)
+int destination_install(struct destination *destination, const struct content_stream *stream,
+                        const char *folder)
 {
-    const char *home = getenv("HOME");
-    if (*path != '/' && (!home || chdir(home) != 0))
-        return print_failure("%s: the user has no home folder; use an absolute path", path);
     CLEANUP(place_close) struct place place = {.path.use = SAFE_PATH_WRITE};
-    AUTO_FREE char *contents = print_new("%s/.", files);
-    struct archive_source source = {.paths = (const char *[]){contents}, .path_count = 1};
-    RETURN_IF_ERROR(
-        place_open(&place,
-                   &(struct destination){
-                       .path = path,
-                       .target = {.policy = ARCHIVE_REPLACE, .allows_any_link = true, .keeps_order = true}},
-                   false));
-    place_fill(&place, archive_pack, &source);
-    if (place.target.superseded_count)
-        print_line("left %s alone that a later `katydid cp` has written",
-                   print_count(place.target.superseded_count, "file").text);
-    return place_finish(&place, source.error);
+    RETURN_IF_ERROR(place_open(&place, destination, false));
+    if (!stream) {
+        AUTO_FREE char *contents = print_new("%s/.", folder);
+        struct archive_source source = {.paths = (const char *[]){contents}, .path_count = 1};
+        place_fill(&place, archive_pack, &source);
+        return place_finish(&place, source.error);
+    }
+    struct download download = {.stream = *stream};
+    place_fill(&place, produce_download, &download);
+    if (download.outcome == CONTROL_CONTENT_INTERRUPTED)
+        return place_finish(&place, "the agent restarted during the copy; repeat the `katydid cp`");
+    const bool is_read = !download.outcome || download.outcome == CONTENT_STREAM_STOPPED;
+    return place_finish(&place, is_read ? "" : content_stream_explain(stream->client, download.outcome));
 }
 
-int destination_main(int argc, char **argv)
+int destination_commit(struct destination *destination)
 {
-    const char *files = getenv(ENVIRONMENT_FILES);
-    int status = COMMAND_DONE;
-    if (argc == 2 && strcmp(argv[0], "put") == 0 && argv[1][0] && files)
-        return install(files, argv[1]);
-    if (argc < 2 || strcmp(argv[0], "find") != 0)
-        return print_usage(DESTINATION_ARGUMENT " is only for the jobs of `katydid cp`");
-    for (int i = 1; i < argc; i++) {
-        if (!archive_has_match(argv[i]))
-            status = print_failure("%s: %s", argv[i], strerror(access(argv[i], F_OK) ? errno : ENOENT));
-    }
+    struct rename_batch *batch = &destination->batch;
+    const int status = rename_batch_commit(batch)
+                           ? COMMAND_DONE
+                           : print_failure("cannot write to %s: %s", destination->path, batch->error);
+    rename_batch_deinit(batch);
+    *batch = (struct rename_batch){0};
     return status;
 }

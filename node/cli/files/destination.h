@@ -7,9 +7,6 @@
 #include "node/cli/files/archive.h"
 #include "node/cli/files/copy_key.h"
 
-// The first argument of the step that `cp` runs on each node. Signed jobs contain it and the words after it.
-#define DESTINATION_ARGUMENT "--copy-step"
-
 struct destination {
     // A folder if it is one or ends with a slash, and then created if necessary. Otherwise the new name of
     // the only source.
@@ -18,7 +15,8 @@ struct destination {
     // the first name that the node has sent, `path` is a folder.
     const char *literal;
     const char *subfolder;          // of the folder, or NULL; not trusted
-    struct archive_target target;   // with the policy set
+    struct archive_target target;   // with the policy and options set
+    struct rename_batch batch;      // shared by all downloads; the caller may set its first fields
     struct expected_files expected; // a download writes nothing else
     const struct copy_key *key;     // NULL unless the files are sealed
     struct bytes preloaded;         // for the next download (content_stream.h)
@@ -30,7 +28,11 @@ struct destination {
 int destination_download(struct destination *destination, struct session *session,
                          const struct control_run *run) WARN_UNUSED;
 
-// Runs "put DEST", which installs the attached files, or "find GLOB...", which fails unless each has a match.
-int destination_main(int argc, char **argv);
+// Writes the archive that `stream` names or, if that is NULL, the contents of `folder`.
+int destination_install(struct destination *destination, const struct content_stream *stream,
+                        const char *folder) WARN_UNUSED;
+// Puts the complete files in place. Call it after the functions above, even if they have failed. Zeroes
+// `batch`.
+int destination_commit(struct destination *destination) WARN_UNUSED;
 
 #endif

@@ -79,8 +79,6 @@ static void require(int outcome, const char *error)
         end(FILES_UNREACHABLE, "");
     case CONTENT_STREAM_STOPPED:
         end(FILES_FAILED, error);
-    case CONTENT_STREAM_UNREADABLE:
-        end(FILES_FAILED, "they were not encrypted for this node; repeat the `katydid cp`");
     case CONTENT_STREAM_TOO_LARGE:
         end(FILES_FAILED, "they are larger than 64 GiB");
     default:
@@ -298,6 +296,8 @@ static void unpack(struct client *client, const char *const source[SOURCE_WORD_C
                                     .node = source[3][0] ? source[3] : NULL};
     (void)!hex_decode(source[1], &stream.ref.hash, HASH_SIZE);
     require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");
+    if (stream.seal.count) // see struct files_sealed
+        return;
     (void)mkdir(source[4], 0755);
     if (strcmp(source[4], ".") != 0 && read_index(&stream, &index))
         unpack_tasks(stream, &index, source[4]);

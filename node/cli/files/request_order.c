@@ -1,7 +1,9 @@
 #include "node/cli/files/request_order.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/xattr.h>
 
 #include "node/os/clock.h"
 
@@ -17,6 +19,21 @@ const char *request_order_own(void)
 bool request_order_is_later(const char *other)
 {
     char limit[INSTANT_TEXT_SIZE];
+    if (strcmp(other, request_order_own()) <= 0)
+        return false;
     instant_print(clock_wall_ms() + AHEAD_MS_MAX, limit);
-    return strcmp(other, request_order_own()) > 0 && strcmp(other, limit) < 0;
+    return strcmp(other, limit) < 0;
+}
+
+int request_order_mark(int fd)
+{
+    const char *own = request_order_own();
+    return fsetxattr(fd, REQUEST_ORDER_ATTRIBUTE, own, strlen(own), 0) == 0 ? 0 : -errno;
+}
+
+bool request_order_has_later_mark(int fd)
+{
+    char other[INSTANT_TEXT_SIZE] = "";
+    return fgetxattr(fd, REQUEST_ORDER_ATTRIBUTE, other, sizeof other - 1) > 0 &&
+           request_order_is_later(other);
 }

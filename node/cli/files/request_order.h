@@ -7,9 +7,13 @@
 
 #include "proto/base/time_text.h"
 
+#define REQUEST_ORDER_ATTRIBUTE "user.katydid.requested"
+
 const char *request_order_own(void); // returns this run's time, of less than INSTANT_TEXT_SIZE bytes, or ""
 // Returns true if `other`, a time that another run has stored, is later. A time far in the future does not
 // count.
 bool request_order_is_later(const char *other);
+int request_order_mark(int fd); // stores this run's time in an attribute of the file; returns 0 or -errno
+bool request_order_has_later_mark(int fd);
 
 #endif

@@ -35,13 +35,12 @@ static bool is_movable(const struct stat *folder, const struct stat *entry)
 bool safe_path_is_planted(int folder, const struct stat *entry)
 {
     struct stat parent;
+    const bool is_hard_link = !S_ISDIR(entry->st_mode) && entry->st_nlink > 1;
+    if (!is_hard_link && is_trusted(entry->st_uid))
+        return false;
     if (fstat(folder, &parent) != 0)
         return true;
-    if (!(parent.st_mode & (S_ISVTX | S_IWOTH)))
-        return false;
-    if (!S_ISDIR(entry->st_mode) && entry->st_nlink > 1)
-        return true;
-    return !is_trusted(entry->st_uid) && entry->st_uid != parent.st_uid;
+    return parent.st_mode & (S_ISVTX | S_IWOTH) && (is_hard_link || entry->st_uid != parent.st_uid);
 }
 
 bool safe_path_may_inherit(int folder, const struct stat *file)
@@ -78,10 +77,13 @@ static bool enter(struct safe_path *path, int parent, const char *name)
 
 static bool make_folder(struct safe_path *path)
 {
-    if (file_exists(path->folder, path->name))
+    path->is_new = !file_exists(path->folder, path->name);
+    if (!path->is_new || path->creates == SAFE_PATH_NEVER)
         return true;
     if (mkdirat(path->folder, path->name, 0777) != 0 && errno != EEXIST)
         return fail(path, errno);
+    if (path->creates == SAFE_PATH_UNSYNCED)
+        return true;
     CLEANUP(file_close_fd) int parent = openat(path->folder, ".", O_RDONLY | O_CLOEXEC);
     return parent < 0 || fsync(parent) == 0 || fail(path, errno);
 }

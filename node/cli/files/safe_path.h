@@ -18,12 +18,16 @@
 enum safe_path_use {
     SAFE_PATH_INSPECT, // like _READ, but a link at the end is the result
     SAFE_PATH_READ,
-    SAFE_PATH_WRITE,    // refuses what is planted; creates a path that ends with a slash, durably
+    SAFE_PATH_WRITE,    // refuses what is planted; creates a path that ends with a slash
     SAFE_PATH_DOWNLOAD, // also refuses a link that a download could have made: a relative one of this user
 };
 
 struct safe_path {
-    enum safe_path_use use;  // the caller sets this and zeroes the rest
+    // The caller sets these two and zeroes the rest.
+    enum safe_path_use use;
+    enum { SAFE_PATH_DURABLY, SAFE_PATH_UNSYNCED, SAFE_PATH_NEVER } creates;
+
+    bool is_new;             // the last folder that was looked for did not exist
     int folder;              // owned; opened with O_PATH
     char name[NAME_MAX + 1]; // in `folder`, where it need not exist; "." if the path is a folder
     char error[NAME_MAX + 128];

@@ -41,6 +41,17 @@ void files_task_deinit(struct files_task *task)
     buffer_deinit(&task->grants);
 }
 
+int files_connect(struct child *network, struct bytes grants)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return -1;
+    if (grants.size)
+        child_send_pipes(network, &(struct frame){.kind = FRAME_FILES_CLIENT, .data = grants}, ends[0], -1);
+    close(ends[0]);
+    return ends[1];
+}
+
 void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,
                         const struct account *user, const struct files_task *task)
 {
@@ -51,19 +62,15 @@ void files_helper_start(struct files_helper *helper, const struct files_launcher
                                           .account = user,
                                           .directory = "/",
                                           .standard_input = buffer_view(&task->words)};
-    int report = file_open_memfd((struct bytes){0}, false), errors = open("/dev/null", O_WRONLY | O_CLOEXEC),
-        ends[2];
-    if (report < 0 || errors < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+    int report = file_open_memfd((struct bytes){0}, false), errors = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    const int agent =
+        report < 0 || errors < 0 ? -1 : files_connect(launcher->network, buffer_view(&task->grants));
+    if (agent < 0) {
         file_close_fd(&report);
         file_close_fd(&errors);
         return;
     }
-    if (task->grants.size)
-        child_send_pipes(launcher->network,
-                         &(struct frame){.kind = FRAME_FILES_CLIENT, .data = buffer_view(&task->grants)},
-                         ends[0], -1);
-    close(ends[0]);
-    const struct spawn_pipes pipes = {.output = {-1, ends[1]}, .errors = {-1, errors}, .values = report};
+    const struct spawn_pipes pipes = {.output = {-1, agent}, .errors = {-1, errors}, .values = report};
     *helper = (struct files_helper){
         .report = report, .death_count = helper->death_count, .ticked_ms = clock_now_ms()};
     helper->child =

@@ -43,6 +43,15 @@ struct files_report { // the job's user can forge it, and so deceive only that u
     char detail[256]; // the error; with FILES_DONE, a pattern without matches
 };
 
+// Attached files that are sealed are only fetched, and their tree stays empty. The command, which is the step
+// of `cp`, reads them from the store: it gets this as its input, and a socket to the network process as
+// SPAWN_VALUES_FD.
+struct files_sealed {
+    char job[NAME_JOB_SIZE];
+    struct content_ref content;
+    struct hash key;
+};
+
 struct files_task {
     struct buffer words;  // each ends with NUL
     struct buffer grants; // see FRAME_FILES_CLIENT
@@ -67,6 +76,8 @@ void files_task_add(struct files_task *task, const char *word);
 void files_task_grant(struct files_task *task, const char *job, const struct content_ref *content);
 void files_task_deinit(struct files_task *task);
 
+// Returns a socket to the network process that has these grants, or -1 with errno set.
+int files_connect(struct child *network, struct bytes grants) WARN_UNUSED;
 // Does nothing if descriptors are short, so the caller must try again.
 void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,
                         const struct account *user, const struct files_task *task);

@@ -58,6 +58,20 @@ static const char **new_arguments(const struct definition *definition, const cha
     return argv;
 }
 
+static bool reads_sealed(const struct check *check) // see struct files_sealed
+{
+    return check->files_key[0] && check->definition.files.attached.size_bytes;
+}
+
+static struct bytes sealed_input_of(const struct check *check, struct arena *arena)
+{
+    struct files_sealed *sealed = arena_alloc(arena, 1, sizeof *sealed);
+    snprintf(sealed->job, sizeof sealed->job, "%s", check->occurrence.job);
+    sealed->content = check->definition.files.attached;
+    (void)!hex_decode(check->files_key, &sealed->key, sizeof sealed->key);
+    return bytes_of(sealed, sizeof *sealed);
+}
+
 static void queue_spawn(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
                         struct processes_run *run)
 {
@@ -88,24 +102,24 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         if (environment_is_in_files(definition, argv[i]))
             argv[i] = environment_expand(&environment, argv[i], false, &arena);
     // The cast is safe, because exec does not modify the strings.
-    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
-                                    .environment = environment.entries,
-                                    .path = environment_find(&environment, "PATH"),
-                                    .account = &check->user,
-                                    .directory = start_files_directory(check, &environment),
-                                    .standard_input = input_of(check),
-                                    .script = definition->script,
-                                    .script_index = shebang.argument[0] ? 2 : 1,
-                                    .env_file = check->env_file,
-                                    .secrets = check->secrets,
-                                    .event_data = check_event_data(check),
-                                    .has_event_file = check_has_event_data(check),
-                                    .forwarding.keeps_background =
-                                        run->keeps_background && run->kind != PROCESSES_SERVICE,
-                                    .kill_mode = definition->kill_mode,
-                                    .kill_signal = definition->kill_signal,
-                                    .gets_own_program = is_channel || is_built_in,
-                                    .reports_set_id = true};
+    struct spawn_request request = {
+        .argv = (char *const *)(uintptr_t)argv,
+        .environment = environment.entries,
+        .path = environment_find(&environment, "PATH"),
+        .account = &check->user,
+        .directory = start_files_directory(check, &environment),
+        .standard_input = reads_sealed(check) ? sealed_input_of(check, &arena) : input_of(check),
+        .script = definition->script,
+        .script_index = shebang.argument[0] ? 2 : 1,
+        .env_file = check->env_file,
+        .secrets = check->secrets,
+        .event_data = check_event_data(check),
+        .has_event_file = check_has_event_data(check),
+        .forwarding.keeps_background = run->keeps_background && run->kind != PROCESSES_SERVICE,
+        .kill_mode = definition->kill_mode,
+        .kill_signal = definition->kill_signal,
+        .gets_own_program = is_channel || is_built_in,
+        .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
@@ -199,6 +213,14 @@ static bool open_values_file(struct processes_run *run)
     return file >= 0;
 }
 
+static bool connect_to_store(struct runner *runner, const struct check *check, struct processes_run *run)
+{
+    const struct hash grant = frame_grant(check->occurrence.job, &check->definition.files.attached);
+    const int agent = files_connect(runner->staged.launcher.network, bytes_of(&grant, sizeof grant));
+    run->values_file = MAX_OF(agent, 0);
+    return agent >= 0;
+}
+
 static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)
 {
     struct spawn_pipes pipes;
@@ -206,7 +228,8 @@ static void spawn_run(struct runner *runner, const struct check *check, struct p
         fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
     } else if (check->files_failure.packed[0]) {
         fail_run(runner, run, check->files_failure.packed);
-    } else if (!open_values_file(run) || !spawn_open_pipes(&pipes)) {
+    } else if (!(reads_sealed(check) ? connect_to_store(runner, check, run) : open_values_file(run)) ||
+               !spawn_open_pipes(&pipes)) {
         fail_run(runner, run, reason_make(REASON_START_ERROR, strerror(errno)).packed);
     } else {
         pipes.values = run->values_file;

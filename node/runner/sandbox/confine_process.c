@@ -148,7 +148,7 @@ int confine_writes(int folder)
     const int ruleset = (int)syscall(SYS_landlock_create_ruleset, &rules, sizeof rules, 0);
     if (ruleset < 0)
         return -errno;
-    int r = allow(ruleset, folder, rules.files);
+    int r = folder < 0 ? 0 : allow(ruleset, folder, rules.files);
     if (r == 0 &&
         (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || syscall(SYS_landlock_restrict_self, ruleset, 0) != 0))
         r = -errno;

@@ -33,6 +33,7 @@ struct confine_report {
 void confine_self(int net_directory, struct confine_report *ret_report);
 // Irreversibly lets the calling thread write, create and remove files only below `folder`. Returns 0, also if
 // the kernel has no Landlock, or -errno.
+// With a `folder` of -1, nothing can be written.
 int confine_writes(int folder) WARN_UNUSED;
 // Changes from root to this user and group, without other groups. Returns false on failure.
 bool confine_become(uid_t user, gid_t group) WARN_UNUSED;

@@ -6,7 +6,7 @@
 
 #include "node/calendar/text/job_text.h"
 #include "node/cli/client/verified_nodes.h"
-#include "node/cli/files/destination.h"
+#include "node/cli/files/copy_step.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/yaml_writer.h"
@@ -71,7 +71,7 @@ static void say_command(struct change_text *out, const struct definition *job)
 {
     const bool is_copy = !job->shell && !job->script && job->argument_count > 3 &&
                          strcmp(job->argv[0], SPAWN_OWN_PROGRAM) == 0 &&
-                         strcmp(job->argv[1], DESTINATION_ARGUMENT) == 0;
+                         strcmp(job->argv[1], COPY_STEP_ARGUMENT) == 0;
     const bool is_download = is_copy && strcmp(job->argv[2], "put") != 0;
     if (job->not_before_ms)
         SAY(out, "not before %s", time_of(job->not_before_ms).text);

@@ -37,6 +37,7 @@ struct exec_node {
     struct control_run task; // the latest row, or zeroed; its texts are not valid
     const char *excuse;      // why the node is left alone, or NULL
     struct reason reason;
+    struct json_t *extra;   // borrowed; more keys for its JSON, or NULL
     struct client follower; // owned; open while it streams the output of `task`
     bool awaits_start;      // the follower waits for a change instead
     uint64_t offset;        // how much of that output has arrived
@@ -71,6 +72,7 @@ struct exec_nodes {
         read_ms;          // monotonic times of the run request, and of the last reading of its rows or 0
     bool has_ended;       // nothing more will happen on the online nodes
     struct reason reason; // of the run as a whole
+    struct json_t *extra; // borrowed; more keys for the JSON result, or NULL
 };
 
 void exec_nodes_deinit(struct exec_nodes *nodes);

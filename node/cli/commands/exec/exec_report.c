@@ -249,6 +249,7 @@ static json_t *node_document(const struct exec_node *node)
                                              "output_incomplete", node->is_incomplete));
     if (node->excuse)
         json_object_set_new(object, "reason", document_text(node->excuse));
+    json_object_update(object, node->extra);
     return object;
 }
 
@@ -257,8 +258,10 @@ static json_t *nodes_document(const struct exec_nodes *nodes)
     json_t *list = json_array();
     for (size_t i = 0; i < nodes->count; i++)
         json_array_append_new(list, node_document(&nodes->items[i]));
-    return json_pack("{s:s, s:o, s:o}", "name", name_short_job(nodes->job), "expires",
-                     document_time(transient_expires_ms(nodes->job)), "nodes", list);
+    json_t *document = json_pack("{s:s, s:o, s:o}", "name", name_short_job(nodes->job), "expires",
+                                 document_time(transient_expires_ms(nodes->job)), "nodes", list);
+    json_object_update(document, nodes->extra);
+    return document;
 }
 
 static void print_totals(const struct exec_nodes *nodes)

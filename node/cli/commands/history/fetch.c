@@ -251,6 +251,7 @@ int commands_fetch(const struct command_line *line)
     RETURN_IF_ERROR(session_open(line, &session));
     const int status = batch_ref_is_meant(line) ? fetch_batch(&fetching, line) : fetch_run(&fetching, typed);
     arena_deinit(&fetching.preload.arena);
+    RETURN_IF_ERROR(destination_commit(&fetching.destination));
     RETURN_IF_ERROR(status);
     if (!fetching.fetched_count && !fetching.failed_count)
         return print_status(COMMAND_NOT_FOUND, "%s has collected no files%s", typed,

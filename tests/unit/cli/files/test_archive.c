@@ -254,6 +254,23 @@ static void a_confined_process_writes_only_in_its_folder(void **state)
     assert_true(wait(&status) > 0 && status == 0);
 }
 
+static void holes_survive_a_late_difference(void **state)
+{
+    (void)state;
+    buffer_add(&packed, (uint8_t[]){1, 's', 0244, 1, 1}, 5);
+    buffer_add_u64(&packed, 4000001);
+    for (size_t i = 0; i < 2; i++) {
+        buffer_add_u8(&packed, 'f'); // the name, and then the data
+        buffer_add_u64(&packed, 2000000);
+        buffer_add_u64(&packed, !i);
+    }
+    buffer_add(&packed, (uint8_t[12]){0}, 12);
+    SHELL("truncate -s 2MB f && printf f >>f && truncate -s +2MB f && head -c 4MB f >out/f && echo >>out/f");
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE), "");
+    assert_string_equal(UNPACK(ARCHIVE_KEEP), "");
+    SHELL("cmp f out/f && test $(stat -c %b out/f) -lt 1000");
+}
+
 static void an_existing_file_survives_every_failure(void **state)
 {
     (void)state;
@@ -268,7 +285,7 @@ static void an_existing_file_survives_every_failure(void **state)
         setrlimit(RLIMIT_FSIZE, &(struct rlimit){2, 2});
         if (strcmp(UNPACK(ARCHIVE_REPLACE), "f: File too large") != 0)
             _exit(1);
-        archive_handle_signals();
+        rename_batch_handle_signals();
         archive_unpack(
             &(struct archive_target){.directory = open("out", O_RDONLY), .policy = ARCHIVE_REPLACE},
             bytes_of(packed.data, packed.size - 2));
@@ -298,6 +315,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_paths_of_a_record_are_printed_only_with_content, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_confined_process_writes_only_in_its_folder, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(holes_survive_a_late_difference, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_existing_file_survives_every_failure, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
