@@ -72,7 +72,7 @@ void *arena_keep(struct arena *arena, const void *data, size_t size)
 {
     if (!size)
         return NULL;
-    arena->ceiling += size + alignof(max_align_t);
+    arena->ceiling += MIN_OF(size + alignof(max_align_t), SIZE_MAX - arena->ceiling);
     void *copy = arena_alloc(arena, 1, size);
     assert(copy);
     return memcpy(copy, data, size);
