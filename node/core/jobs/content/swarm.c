@@ -118,6 +118,7 @@ static struct picker_partner *add_partner(struct swarm *swarm, const struct node
     return find_partner(swarm, node);
 }
 
+// Leaves out the replicas that are too old for the job, because they refuse its files.
 static struct owner_rank replicas_of(const struct swarm *swarm)
 {
     struct jobs *jobs = swarm->contents->jobs;
@@ -125,6 +126,9 @@ static struct owner_rank replicas_of(const struct swarm *swarm)
     struct owner_rank rank = {0};
     if (job && jobs_definition(jobs, job))
         owner_rank(jobs, job, NULL, 0, &rank);
+    for (size_t i = rank.count; i-- > 0;)
+        if (jobs_find_missing_feature(jobs->fleet, jobs_definition(jobs, job), &rank.nodes[i]))
+            SORTED_REMOVE(rank.nodes, rank.count, i);
     return rank;
 }
 
