@@ -1,0 +1,189 @@
+#include "node/cli/files/ignore_rules.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/output/arena_text.h"
+#include "node/os/file.h"
+#include "proto/base/text.h"
+
+enum { FILE_SIZE_MAX = 1024 * 1024 };
+
+struct ignore_rule {
+    const struct ignore_rule *older;
+    const char *globs, *end; // one for each component, each with its NUL
+    size_t base;             // length of the path of the rule's folder
+    bool is_negated, is_anchored, needs_folder;
+};
+
+static void split(char *path)
+{
+    while ((path = strchr(path, '/')))
+        *path++ = '\0';
+}
+
+static void add_rule(struct ignore_list *list, const char *line, struct arena *arena)
+{
+    struct ignore_rule rule = {.older = list->newest, .base = list->folder.size, .is_negated = *line == '!'};
+    size_t size = 0; // without trailing spaces, unless they are escaped
+    line += rule.is_negated;
+    for (size_t at = 0; line[at]; at++) {
+        if (line[at] == ' ')
+            continue;
+        at += line[at] == '\\' && line[at + 1];
+        size = at + 1;
+    }
+    rule.needs_folder = size && line[size - 1] == '/';
+    size -= rule.needs_folder;
+    if (!size)
+        return;
+    char *globs = memcpy(arena_alloc(arena, size + 1, 1), line, size);
+    rule.is_anchored = strchr(globs, '/');
+    rule.globs = globs + (*globs == '/');
+    rule.end = globs + size + 1;
+    split(globs);
+    list->newest = arena_keep(arena, &rule, sizeof rule);
+}
+
+void ignore_add(struct ignore_rules *rules, enum ignore_origin origin, const char *lines)
+{
+    while (lines && *lines) {
+        const char *line = arena_text_next_line(rules->arena, &lines);
+        if (*line != '#' || origin == IGNORE_OPTION)
+            add_rule(&rules->lists[origin], line, rules->arena);
+    }
+}
+
+static const char *path_of(const struct ignore_list *list)
+{
+    return list->folder.size ? (const char *)list->folder.data : "";
+}
+
+void ignore_enter(struct ignore_rules *rules, const char *name)
+{
+    for (struct ignore_list *list = rules->lists; list <= rules->lists + rules->last; list++)
+        if (list->newest)
+            list->folder = bytes_of_text(arena_text_format(rules->arena, "%s%s/", path_of(list), name));
+}
+
+// Like git, this follows no link to an ignore file.
+static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int folder, const char *name)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    struct stat status;
+    if (origin > rules->last || fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
+        !S_ISREG(status.st_mode))
+        return 0;
+    CLEANUP(file_close_fd) int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    RETURN_IF_ERROR(fd < 0 ? -errno : file_read(fd, FILE_SIZE_MAX, &text));
+    if (text.size > FILE_SIZE_MAX)
+        return -EFBIG;
+    buffer_add_u8(&text, 0);
+    const char *lines = (const char *)text.data;
+    ignore_add(rules, origin, lines + (text_starts_with(lines, "\xEF\xBB\xBF") ? 3 : 0)); // byte order mark
+    return 0;
+}
+
+int ignore_read(struct ignore_rules *rules, int folder)
+{
+    struct stat git;
+    if (rules->last != IGNORE_OPTION && fstatat(folder, ".git", &git, 0) == 0) {
+        rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
+        rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
+        RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".git/info/exclude"));
+    }
+    RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".gitignore"));
+    return read_file(rules, IGNORE_OWN, folder, ".katydidignore");
+}
+
+// A third user's .git, as in /tmp, starts no checkout.
+static bool starts_checkout(int folder, uid_t owner)
+{
+    struct stat git;
+    return fstatat(folder, ".git", &git, AT_SYMLINK_NOFOLLOW) == 0 &&
+           (git.st_uid == owner || git.st_uid == geteuid());
+}
+
+int ignore_read_parents(struct ignore_rules *rules, const char *path)
+{
+    AUTO_FREE char *real = rules->last == IGNORE_OPTION ? NULL : realpath(path, NULL);
+    struct ignore_rules outer = {.arena = rules->arena, .last = rules->last};
+    struct stat status;
+    bool is_inside = false;
+    if (!real || stat(real, &status) != 0)
+        return 0; // whoever opens the path reports that
+    for (const char *slash = real; slash; slash = strchr(slash + 1, '/')) {
+        const char *parent = arena_text(rules->arena, bytes_of(real, (size_t)(slash + 1 - real)));
+        const char *name = arena_text(rules->arena, bytes_of(slash + 1, strcspn(slash + 1, "/")));
+        CLEANUP(file_close_fd) int folder = open(parent, O_PATH | O_CLOEXEC);
+        is_inside |= starts_checkout(folder, status.st_uid);
+        if (is_inside)
+            RETURN_IF_ERROR(ignore_read(&outer, folder));
+        const enum ignore_origin origin = ignore_match(&outer, name, true);
+        if (origin != IGNORE_ORIGIN_COUNT)
+            outer.lists[origin].newest = NULL;
+        ignore_enter(&outer, name);
+    }
+    outer.lists[IGNORE_OPTION] = rules->lists[IGNORE_OPTION];
+    *rules = outer;
+    return 0;
+}
+
+static const char *next(const char *component)
+{
+    return component + strlen(component) + 1;
+}
+
+// Only the last "**" is tried again, so the time is never exponential (Cox, "Glob Matching Can Be Simple And
+// Fast Too", 2017).
+static bool matches_path(const struct ignore_rule *rule, const char *name, const char *end)
+{
+    const char *glob = rule->globs, *retry_glob = NULL, *retry_name = NULL;
+    while (name < end) {
+        if (glob < rule->end && text_starts_with(glob, "**") && !glob[strspn(glob, "*")]) {
+            retry_glob = glob = next(glob);
+            retry_name = name;
+        } else if (glob < rule->end && fnmatch(glob, name, 0) == 0) {
+            glob = next(glob);
+            name = next(name);
+        } else if (retry_glob) {
+            glob = retry_glob;
+            name = retry_name = next(retry_name);
+        } else {
+            return false;
+        }
+    }
+    return glob == rule->end;
+}
+
+static const struct ignore_rule *find_rule(const struct ignore_list *list, const char *name, bool is_folder)
+{
+    if (!list->newest)
+        return NULL;
+    AUTO_FREE char *path = base_alloc(list->folder.size + strlen(name) + 1, 1);
+    const char *end = stpcpy(stpcpy(path, path_of(list)), name) + 1;
+    split(path);
+    for (const struct ignore_rule *rule = list->newest; rule; rule = rule->older)
+        if ((is_folder || !rule->needs_folder) &&
+            (rule->is_anchored ? matches_path(rule, path + rule->base, end)
+                               : fnmatch(rule->globs, name, 0) == 0))
+            return rule;
+    return NULL;
+}
+
+enum ignore_origin ignore_match(const struct ignore_rules *rules, const char *name, bool is_folder)
+{
+    for (enum ignore_origin origin = IGNORE_OPTION; origin <= rules->last; origin++) {
+        if (origin == IGNORE_GIT && strcmp(name, ".git") == 0)
+            return origin;
+        const struct ignore_rule *rule = find_rule(&rules->lists[origin], name, is_folder);
+        if (rule)
+            return rule->is_negated ? IGNORE_ORIGIN_COUNT : origin;
+    }
+    return IGNORE_ORIGIN_COUNT;
+}
