@@ -1,4 +1,4 @@
-// archive_format.h - what packing and unpacking share. Private to the files that implement archive.h.
+// archive_format.h - what packing and unpacking share. Private to archive.h and manifest.h.
 #ifndef NODE_CLI_FILES_ARCHIVE_FORMAT_H
 #define NODE_CLI_FILES_ARCHIVE_FORMAT_H
 
@@ -17,6 +17,14 @@ enum { TYPE_END = 0, TYPE_FILE = 'f', TYPE_FOLDER = 'd', TYPE_LINK = 'l', TYPE_S
 static inline bool is_dots(const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
+}
+
+// Orders paths by their components, so that a folder comes directly before its contents.
+static inline int compare_paths(const char *a, const char *b)
+{
+    for (; *a && *a == *b; a++)
+        b++;
+    return (*a == '/' ? 1 : 2 * (uint8_t)*a) - (*b == '/' ? 1 : 2 * (uint8_t)*b);
 }
 
 static inline bool is_zero(const uint8_t *data, size_t size)
