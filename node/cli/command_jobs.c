@@ -172,7 +172,7 @@ static const struct command_option *exec_option(size_t index)
         "shell,script,user,directory,env,env-file,secret,secret-file,workers,when,"
         "rolling,canary,rolling-wait,max-failures,grace,background,privileges,memory-limit,cpu-limit,"
         "process-limit,nice,ionice,cpus,priority,demand,retry,retry-delay,success-codes,output-limit,"
-        "attach,collect,kill-mode,kill-signal";
+        "attach,exclude,attach-ignored,collect,kill-mode,kill-signal";
     static struct job_keys_subset subset = {.names = NAMES};
     return job_keys_subset_option(&subset, index);
 }
@@ -188,7 +188,7 @@ static const struct command_option CP[] = {
 static const struct command_option *cp_option(size_t index)
 {
     static struct job_keys_subset subset = {
-        .names = "user,workers,rolling,canary,rolling-wait,max-failures,priority"};
+        .names = "user,workers,rolling,canary,rolling-wait,max-failures,priority,exclude"};
     for (size_t i = 0; i < COUNT_OF(EXEC); i++)
         if (!name_is_listed(EXEC[i].name, "stdin,no-stdin,dry-run") && !index--)
             return &EXEC[i];

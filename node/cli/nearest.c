@@ -67,8 +67,6 @@ static const struct {
     {"labels", "where"},
     {"not", "not-node"},
     {"except", "not-node"},
-    {"exclude", "not-node"},
-    {"exclude", "not_node"},
     {"description", "note"},
     {"comment", "note"},
     {"depends_on", "after"},

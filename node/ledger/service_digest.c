@@ -17,7 +17,9 @@ struct hash service_digest(const struct definition *definition)
     process.node[0] = process.prefer[0] = '\0';
     process.workers = DEFINITION_WORKERS_NO;
     process.when = (struct conditions){0};
-    process.note = process.source = NULL;
+    process.note = process.source = process.files.changes = NULL;
+    process.files.exclude_count = 0;
+    process.files.keeps_ignored = process.files.needs_trees = false;
     process.priority = 0;
     process.keep_runs = process.pause_after = 0;
     process.keep_ms = process.length_ms = process.expect_within_ms = process.wait_limit_ms =

@@ -284,6 +284,11 @@ bool definition_seals_files(const struct definition *definition)
     return memcmp(&definition->files.seal_key, &(struct public_key){{0}}, sizeof(struct public_key)) != 0;
 }
 
+bool definition_needs_trees(const struct definition *definition)
+{
+    return definition->files.needs_trees;
+}
+
 bool definition_needs_kill_settings(const struct definition *definition)
 {
     return definition->kill_mode == DEFINITION_KILL_MODE_MIXED ||
@@ -312,6 +317,7 @@ static const struct {
                      {FEATURES_FILES, definition_has_files},
                      {FEATURES_PARAMETERS, has_parameters},
                      {FEATURES_SEALED_FILES, definition_seals_files},
+                     {FEATURES_TREES, definition_needs_trees},
                      {FEATURES_EACH, definition_has_each},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},
@@ -482,6 +488,11 @@ static const struct codec_field FIELDS[] = {
                 LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXTS(803, struct definition, files.collect, files.collect_count, DEFINITION_PATH_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXTS(1400, struct definition, files.excludes, files.exclude_count, DEFINITION_PATH_COUNT_MAX,
+                LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(1401, struct definition, files.keeps_ignored),
+    CODEC_ANY(1402, struct definition, files.needs_trees),
+    CODEC_TEXT_OR_NULL(1403, struct definition, files.changes, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(804, struct definition, files.takes_upstream),
     CODEC_ANY(1300, struct definition, is_serial_chain),
     CODEC_ID_OR_ZERO(805, struct definition, files.seal_key),
@@ -607,6 +618,7 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->retry_since = of->retry_since;
     definition->ensured_since = of->ensured_since;
     definition->source = of->source;
+    definition->files.changes = of->files.changes;
     definition->authority_number = of->authority_number;
 }
 

@@ -211,6 +211,12 @@ struct definition_files {        // a job with any of these needs FEATURES_FILES
     struct content_ref attached; // an archive, which is unpacked in $KATYDID_FILES
     const char *const *sources;  // the paths that it was made of, for people and job files
     size_t source_count;
+    const char *const *excludes; // gitignore(5) patterns for the sources, and for what a sealed job collects
+    size_t exclude_count;
+    bool keeps_ignored; // the sources are read with what git ignores
+    bool needs_trees;   // the archive or a pattern needs FEATURES_TREES
+    const char
+        *changes; // NULL, or the signer's note of the files that this edit changes; part of the version
     const char *const *collect; // glob patterns of the files to keep after each run
     size_t collect_count;
     bool takes_upstream;        // the files collected by the upstream runs are unpacked too
@@ -331,8 +337,9 @@ const char *definition_find_unmet_need(const struct definition *definition);
 // Returns true if the job has a setting that came with FEATURES_DELIVERIES. The encoder lists that feature in
 // `needs` exactly then.
 bool definition_needs_deliveries(const struct definition *definition);
-bool definition_has_files(const struct definition *definition);          // the same for FEATURES_FILES
-bool definition_seals_files(const struct definition *definition);        // and for FEATURES_SEALED_FILES
+bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
+bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
+bool definition_needs_trees(const struct definition *definition);
 bool definition_has_each(const struct definition *definition);           // and for FEATURES_EACH
 uint32_t definition_item_count_max(const struct definition *definition); // of a job with `each`
 // And for FEATURES_KILL_SETTINGS. `control-group` does not need it, because that is what 1.1.0 does.

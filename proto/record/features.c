@@ -127,6 +127,8 @@ const char *features_find_missing(const struct features *features, const struct 
         return FEATURES_EACH;
     if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
         return FEATURES_SEALED_FILES;
+    if (definition_needs_trees(definition) && !features_has(features, FEATURES_TREES))
+        return FEATURES_TREES;
     if (definition->is_serial_chain && !features_has(features, FEATURES_CHAINS))
         return FEATURES_CHAINS;
     if (definition_needs_kill_settings(definition) && !features_has(features, FEATURES_KILL_SETTINGS))

@@ -37,6 +37,7 @@ import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import membership  # noqa: E402
 import metered  # noqa: E402
+import packing  # noqa: E402
 import processes  # noqa: E402
 import queries  # noqa: E402
 import regression  # noqa: E402
@@ -317,7 +318,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
          "copy-tree": copies.measure_tree, "copy-file": copies.measure_file,
-         "events": events.measure, "files": files.measure, "file-memory": files.measure_memory,
+         "events": events.measure, "files": files.measure, "pack": packing.measure, "file-memory": files.measure_memory,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size, "mass-exec": workers.measure_exec, "silent-exec": workers.measure_silence,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,

@@ -95,3 +95,4 @@ jobs:
   kept: {attach: {paths: [kept.txt], content: 804809adbcd632ee6ad3cf11f86b05bcbbfbbc0de416df8f6e2bbff734e51c2f-38}, shell: "true"}  # observed.py uploads these files first
   upstream: {after: keys/files, upstream_files: true, shell: "true"}
   serial: {serial_chain: yes, shell: "true"}
+  partly: {attach: jobs.yaml, exclude: ["*.log"], attach_ignored: yes, shell: "true"}

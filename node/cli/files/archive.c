@@ -16,7 +16,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 
-enum { BLOCK_SIZE = 64 * 1024, PAGE_BYTES = 4096 };
+enum { BLOCK_SIZE = 64 * 1024, PAGE_BYTES = 4096, HOLE_BYTES_MIN = 1024 * 1024, IGNORED_NAMES_MAX = 8 };
 
 static const char CHANGED[] = "changed while it was read; try again";
 
@@ -26,6 +26,8 @@ struct item {
     char *path;       // owned
     const char *name; // the end of `path` that is still to be stored
     bool is_named;
+    uint8_t type;                     // DT_UNKNOWN unless it was found in a folder
+    const struct ignore_rules *rules; // of that folder; NULL for the paths and matches of the source
 };
 
 struct items {
@@ -37,7 +39,9 @@ struct packer {
     struct archive_source *source;
     content_stream_consumer *consume;
     void *sink;
-    size_t depth, floor; // of the current folder, and of the one that links must not leave
+    uint8_t *block;                   // of BLOCK_SIZE bytes
+    const struct ignore_rules *rules; // the excludes, for the paths and matches in the current folder
+    size_t depth, floor;              // of the current folder, and of the one that links must not leave
 };
 
 static bool refuse(struct packer *packer, const char *path, const char *cause)
@@ -88,17 +92,39 @@ static struct item *add_item(struct items *items, const char *path)
     return item;
 }
 
-static bool add_contents(struct packer *packer, const char *path, int fd, struct items *items)
+static bool is_left_out(struct archive_source *source, const struct ignore_rules *rules,
+                        const struct item *item, bool is_folder)
+{
+    const enum ignore_origin origin = ignore_match(rules, item->name, is_folder);
+    if (origin == IGNORE_GIT && source->ignored_count++ <= IGNORED_NAMES_MAX) {
+        const size_t size = strlen(source->ignored);
+        snprintf(source->ignored + size, sizeof source->ignored - size, "%s%s", size ? ", " : "",
+                 source->ignored_count > IGNORED_NAMES_MAX ? "..." : item->path);
+    }
+    return origin != IGNORE_ORIGIN_COUNT;
+}
+
+// Closes `fd`. The items borrow `rules`.
+static bool add_contents(struct packer *packer, const char *path, int fd, const struct ignore_rules *rules,
+                         struct items *items)
 {
     DIR *folder = fd < 0 ? NULL : fdopendir(fd);
     if (!folder)
         return refuse(packer, path, strerror(errno));
+    AUTO_FREE char *child = base_alloc(strlen(path) + NAME_MAX + 3, 1);
+    char *name = stpcpy(stpcpy(child, path), "/");
     for (const struct dirent *entry; (errno = 0, entry = readdir(folder));) {
-        CLEANUP(buffer_deinit) struct buffer child = {0};
-        buffer_add_format(&child, "%s/%s", path, entry->d_name);
-        buffer_add_u8(&child, 0);
-        if (!is_dots(entry->d_name))
-            add_item(items, (const char *)child.data);
+        struct stat status;
+        if (is_dots(entry->d_name))
+            continue;
+        strncpy(name, entry->d_name, NAME_MAX + 1);
+        struct item *item = add_item(items, child);
+        item->rules = rules;
+        item->type = entry->d_type;
+        if (item->type == DT_UNKNOWN && fstatat(fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+            item->type = (uint8_t)IFTODT(status.st_mode);
+        if (rules && is_left_out(packer->source, rules, item, item->type == DT_DIR))
+            free(items->at[--items->count].path);
     }
     const int error = errno;
     closedir(folder);
@@ -114,14 +140,26 @@ bool archive_names_contents(const char *path)
     return !*copy || is_dots(slash ? slash + 1 : copy);
 }
 
-static bool add_contents_of(struct packer *packer, const char *text, struct items *items)
+static bool check_rules(struct packer *packer, const char *path, int error)
 {
-    if (!packer->source->is_globs)
-        return add_contents(packer, text, open(text, O_RDONLY | O_DIRECTORY | O_CLOEXEC), items);
-    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ};
-    if (!safe_path_open(&path, text))
+    return !error ||
+           refuse(packer, path, print_format("cannot read its ignore files: %s", strerror(-error)).text);
+}
+
+// `rules` is NULL, or gains those of the folder.
+static bool add_contents_of(struct packer *packer, const char *text, struct ignore_rules *rules,
+                            struct items *items)
+{
+    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ, .folder = -1};
+    if (packer->source->is_globs && !safe_path_open(&path, text))
         return refuse(packer, text, path.error);
-    return add_contents(packer, text, openat(path.folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), items);
+    if (!packer->source->is_globs && (path.folder = open(text, O_PATH | O_CLOEXEC)) < 0)
+        return refuse(packer, text, strerror(errno));
+    if (rules && !(check_rules(packer, text, ignore_read_parents(rules, text)) &&
+                   check_rules(packer, text, ignore_read(rules, path.folder))))
+        return false;
+    return add_contents(packer, text, openat(path.folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), rules,
+                        items);
 }
 
 // Returns the first wildcard of `pattern`, or its end. A name that exists, such as "[id].js", has none. A
@@ -134,6 +172,18 @@ static const char *find_wildcard(const char *pattern)
         while (--size && path[size] != '/')
             ;
     return pattern + size + strcspn(pattern + size, ARCHIVE_WILDCARDS);
+}
+
+static bool expand(struct packer *packer, const char *pattern, const char *wildcard, struct items *items);
+
+// Adds the matches of `rest`, which is empty or starts with a slash, below the literal `path`.
+static bool expand_below(struct packer *packer, const char *path, const char *rest, struct items *items)
+{
+    AUTO_FREE char *pattern = print_new("%s%s", path, rest);
+    struct packer inner = *packer;
+    if (inner.depth++ > ARCHIVE_DEPTH_MAX)
+        return omit(packer, path, TOO_DEEP);
+    return expand(&inner, pattern, pattern + strlen(path) + strcspn(rest, ARCHIVE_WILDCARDS), items);
 }
 
 // Adds the matches of `pattern`, which is literal up to `wildcard`. Unlike glob(3), this looks behind no link
@@ -157,13 +207,15 @@ static bool expand(struct packer *packer, const char *pattern, const char *wildc
         return true;
     }
     AUTO_FREE char *glob = print_new("%.*s", (int)(rest - start), start);
-    bool is_listed = add_contents_of(packer, literal, &contents);
+    // At the end, "**" is a star, because a folder is stored with its contents.
+    AUTO_FREE char *deeper =
+        strcmp(glob, "**") == 0 && rest[strspn(rest, "/")] ? print_new("/%s", start) : NULL;
+    bool is_listed = add_contents_of(packer, literal, NULL, &contents) &&
+                     (!deeper || expand_below(packer, literal, rest, items));
     for (size_t i = 0; is_listed && i < contents.count; i++) {
         const struct item *item = &contents.at[i];
-        AUTO_FREE char *next = print_new("%s%s", item->path, rest);
-        if (fnmatch(glob, item->name, FNM_PERIOD) == 0)
-            is_listed =
-                expand(packer, next, next + strlen(item->path) + strcspn(rest, ARCHIVE_WILDCARDS), items);
+        if (fnmatch(glob, item->name, FNM_PERIOD) == 0 && (!deeper || item->type == DT_DIR))
+            is_listed = expand_below(packer, item->path, deeper ? deeper : rest, items);
     }
     return is_listed;
 }
@@ -198,29 +250,32 @@ static bool add_matches(struct packer *packer, const char *pattern, struct items
     return true;
 }
 
-// Orders names by their components, so that a folder comes directly before its contents.
 static int compare_items(const void *first, const void *second)
 {
     const struct item *one = first, *other = second;
-    const char *a = one->name, *b = other->name;
-    for (; *a && *a == *b; a++)
-        b++;
-    return *a == *b ? other->is_named - one->is_named
-                    : (*a == '/' ? 1 : 2 * (uint8_t)*a) - (*b == '/' ? 1 : 2 * (uint8_t)*b);
+    const int order = compare_paths(one->name, other->name);
+    return order ? order : other->is_named - one->is_named;
 }
 
 // --- packing ---
 
 static bool put_header(struct packer *packer, uint8_t type, mode_t mode, struct bytes name, uint64_t size)
 {
-    CLEANUP(buffer_deinit) struct buffer header = {0};
-    buffer_add_u8(&header, type);
-    buffer_add_u16(&header, mode & MODE_MASK);
-    buffer_add_u8(&header, (uint8_t)name.size);
-    buffer_add_u64(&header, size);
-    buffer_add(&header, name.data, name.size);
+    uint8_t header[HEADER_SIZE + NAME_MAX] = {type, [3] = (uint8_t)name.size};
+    bytes_store(mode & MODE_MASK, header + 1, sizeof(uint16_t));
+    bytes_store(size, header + 4, sizeof size);
+    memcpy(header + HEADER_SIZE, name.data, name.size);
     packer->source->entry_count += type != TYPE_END;
-    return packer->consume(packer->sink, buffer_view(&header));
+    return packer->consume(packer->sink, bytes_of(header, HEADER_SIZE + name.size));
+}
+
+// What only its owner can read stays so, because ssh and others insist on that, unless the whole checkout is
+// so.
+static mode_t undo_umask(mode_t mode, const struct ignore_rules *rules)
+{
+    const mode_t shared =
+        mode & (S_IRGRP | S_IROTH) || rules->is_private_checkout ? mode & (S_IRUSR | S_IXUSR) : 0;
+    return (mode & (S_IFMT | S_IRWXU)) | shared >> 3 | shared >> 6;
 }
 
 static uint64_t choose_size(const struct archive_source *source, uint64_t size)
@@ -247,22 +302,55 @@ uint64_t archive_skip_zeros(int fd, uint64_t at, uint64_t end)
     return end;
 }
 
+// Returns true if an aligned MiB of the file is zero. That depends on the contents alone, and is rare enough
+// that most trees need no FEATURES_TREES. Nothing checks who reads collected files, so those must also have
+// real holes.
+static bool is_sparse(const struct packer *packer, int fd, uint64_t size)
+{
+    if (size < HOLE_BYTES_MIN || (packer->source->is_globs && lseek(fd, 0, SEEK_HOLE) >= (off_t)size))
+        return false;
+    for (uint64_t end = HOLE_BYTES_MIN; end <= size; end += HOLE_BYTES_MIN)
+        if (archive_skip_zeros(fd, end - HOLE_BYTES_MIN, end) == end)
+            return true;
+    return false;
+}
+
+// Begins the extent that ends at the block's first page of zeros, and reduces `*size` to that.
+static bool put_extent(struct packer *packer, uint64_t hole, size_t *size)
+{
+    uint8_t extent[EXTENT_SIZE];
+    for (size_t at = PAGE_BYTES; at < *size; at += PAGE_BYTES)
+        if (is_zero(packer->block + at, MIN_OF(*size - at, (size_t)PAGE_BYTES)))
+            *size = at;
+    bytes_store(hole, extent, sizeof hole);
+    bytes_store(*size, extent + sizeof hole, sizeof hole);
+    return packer->consume(packer->sink, bytes_of(extent, sizeof extent));
+}
+
 static bool put_file(struct packer *packer, const struct item *item, int fd, const struct stat *before)
 {
-    AUTO_FREE uint8_t *block = base_resize(NULL, BLOCK_SIZE, 1);
-    uint64_t left = choose_size(packer->source, (uint64_t)before->st_size);
-    if (!put_header(packer, TYPE_FILE, before->st_mode, bytes_of_text(item->name), left))
+    const uint64_t end = choose_size(packer->source, (uint64_t)before->st_size);
+    const bool has_holes = is_sparse(packer, fd, end);
+    bool is_at_end;
+    uint64_t at = 0;
+    packer->source->needs_trees |= has_holes;
+    if (!put_header(packer, has_holes ? TYPE_SPARSE : TYPE_FILE, before->st_mode, bytes_of_text(item->name),
+                    end))
         return false;
-    while (left) {
-        const ssize_t size = read(fd, block, (size_t)MIN_OF(left, (uint64_t)BLOCK_SIZE));
-        if (size <= 0)
-            return refuse(packer, item->path, size ? strerror(errno) : CHANGED);
-        if (!packer->consume(packer->sink, bytes_of(block, (size_t)size)))
+    do { // asking for one more byte finds the end without another call
+        const uint64_t start = has_holes ? archive_skip_zeros(fd, at, end) : at;
+        const ssize_t got =
+            pread(fd, packer->block, (size_t)MIN_OF(end - start + 1, (uint64_t)BLOCK_SIZE), (off_t)start);
+        if (got <= 0 && start < end)
+            return refuse(packer, item->path, got ? strerror(errno) : CHANGED);
+        size_t size = (size_t)MIN_OF(end - start, (uint64_t)got);
+        is_at_end = got == (ssize_t)size;
+        if ((has_holes && !put_extent(packer, start - at, &size)) ||
+            (size && !packer->consume(packer->sink, bytes_of(packer->block, size))))
             return false;
-        left -= (uint64_t)size;
-    }
+        at = start + size;
+    } while (at < end);
     struct stat after;
-    const bool is_at_end = read(fd, block, 1) == 0;
     if (fstat(fd, &after) != 0)
         return refuse(packer, item->path, strerror(errno));
     if ((packer->source->sizes && after.st_size) ||
@@ -279,22 +367,41 @@ static bool put_link(struct packer *packer, const struct item *item, int parent,
     AUTO_FREE char *target = base_alloc(PATH_MAX, 1);
     if (readlinkat(parent, path, target, PATH_MAX - 1) < 0)
         return omit_unreadable(packer, item);
-    if (!stays_within(target, packer->depth - packer->floor))
+    const bool leaves = !stays_within(target, packer->depth - packer->floor);
+    if (leaves && packer->source->is_globs)
         return omit(packer, item->path, LINK_LEAVES);
+    packer->source->needs_trees |= leaves;
     return put_header(packer, TYPE_LINK, 0, bytes_of_text(item->name), strlen(target)) &&
            packer->consume(packer->sink, bytes_of_text(target));
 }
 
 static bool put_entries(struct packer *packer, int parent, struct item *items, size_t count);
 
+// Changes `rules` from those of the item's parent to its own. `folder` is -1 for a file.
+static bool read_rules(struct packer *packer, const struct item *item, int folder, struct ignore_rules *rules)
+{
+    if (folder >= 0)
+        ignore_enter(rules, item->name);
+    if (item->is_named) {
+        rules->last = packer->source->ignores;
+        ignore_add(rules, IGNORE_OPTION, packer->source->excludes);
+        if (!check_rules(packer, item->path, ignore_read_parents(rules, item->path)))
+            return false;
+    }
+    return folder < 0 || check_rules(packer, item->path, ignore_read(rules, folder));
+}
+
 // Below the paths of the source, files are opened by their parent's descriptor, so swapping a folder for a
 // link has no effect.
 static bool put_item(struct packer *packer, const struct item *item, int parent, const char *path)
 {
     const bool follows = parent == AT_FDCWD && item->is_named;
-    struct stat status;
-    if (fstatat(parent, path, &status, follows ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
+    struct ignore_rules rules = *(item->rules ? item->rules : packer->rules);
+    struct stat status = {.st_mode = (mode_t)DTTOIF(item->type)};
+    if (item->type == DT_UNKNOWN && fstatat(parent, path, &status, follows ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
         return omit_unreadable(packer, item);
+    if (!item->rules && is_left_out(packer->source, &rules, item, S_ISDIR(status.st_mode)))
+        return true;
     if (S_ISLNK(status.st_mode))
         return put_link(packer, item, parent, path);
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
@@ -303,6 +410,10 @@ static bool put_item(struct packer *packer, const struct item *item, int parent,
     int fd = openat(parent, path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (follows ? 0 : O_NOFOLLOW));
     if (fd < 0 || fstat(fd, &status) != 0)
         return omit_unreadable(packer, item);
+    if (!read_rules(packer, item, S_ISDIR(status.st_mode) ? fd : -1, &rules))
+        return false;
+    if (packer->source->undoes_umask)
+        status.st_mode = undo_umask(status.st_mode, &rules);
     if (S_ISREG(status.st_mode))
         return put_file(packer, item, fd, &status);
     CLEANUP(items_deinit) struct items contents = {0};
@@ -310,7 +421,8 @@ static bool put_item(struct packer *packer, const struct item *item, int parent,
     inner.depth++;
     if (item->is_named)
         inner.floor = inner.depth;
-    return add_contents(packer, item->path, openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), &contents) &&
+    return add_contents(packer, item->path, openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), &rules,
+                        &contents) &&
            put_header(packer, TYPE_FOLDER, status.st_mode, bytes_of_text(item->name), 0) &&
            put_entries(&inner, fd, contents.at, contents.count);
 }
@@ -341,6 +453,12 @@ static bool put_group(struct packer *packer, int parent, struct item *items, siz
                                         : put_item(packer, items, AT_FDCWD, items->path);
     }
     struct packer inner = *packer;
+    struct ignore_rules rules = *packer->rules;
+    AUTO_FREE char *folder = print_new("%.*s", (int)size, items->name);
+    if (ignore_match(&rules, folder, true) == IGNORE_OPTION)
+        return true;
+    ignore_enter(&rules, folder);
+    inner.rules = &rules;
     inner.depth++;
     for (size_t i = 0; i < count; i++)
         items[i].name += size + 1;
@@ -365,15 +483,25 @@ static bool put_entries(struct packer *packer, int parent, struct item *items, s
 bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
 {
     struct archive_source *source = context;
-    struct packer packer = {.source = source, .consume = consume, .sink = sink};
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct ignore_rules top = {.arena = &arena};
+    struct packer packer = {.source = source,
+                            .consume = consume,
+                            .sink = sink,
+                            .block = arena_alloc(&arena, BLOCK_SIZE, 1),
+                            .rules = &top};
     CLEANUP(items_deinit) struct items items = {0};
     bool is_listed = true;
-    source->entry_count = source->omitted_count = 0;
-    source->error[0] = '\0';
+    source->entry_count = source->omitted_count = source->ignored_count = 0;
+    source->error[0] = source->ignored[0] = '\0';
+    ignore_add(&top, IGNORE_OPTION, source->excludes);
+    struct ignore_rules contents = top;
+    contents.last = source->ignores;
     for (size_t i = 0; is_listed && i < source->path_count; i++) {
         const char *path = source->paths[i];
         if (archive_names_contents(path))
-            is_listed = add_contents_of(&packer, path, &items);
+            is_listed =
+                add_contents_of(&packer, path, arena_keep(&arena, &contents, sizeof contents), &items);
         else if (source->is_globs)
             is_listed = add_matches(&packer, path, &items);
         else

@@ -20,6 +20,7 @@
 #include "node/cli/client/content_stream.h"
 #include "node/cli/files/expected_files.h"
 #include "node/cli/files/file_install.h"
+#include "node/cli/files/ignore_rules.h"
 
 // For the stored path, these count as wildcards even in a name that exists, so that the node has no choice.
 #define ARCHIVE_WILDCARDS "*?[\\"
@@ -29,7 +30,8 @@ enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 // A path is stored under its last component; if that is "." or "..", the folder's contents are stored. A
 // match of a glob keeps its path, except for what precedes the last "/./" before its first wildcard (as with
 // rsync --relative) or, in an absolute glob, the component with that wildcard. Links that are named are
-// followed; links that are found are stored, and must stay in their folder.
+// followed; links that are found are stored, but with globs only inner ones. A component "**" stands for any
+// number of folders that are neither hidden nor links.
 struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
@@ -39,10 +41,17 @@ struct archive_source {
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may
     // grow. The caller must then compare the passes to notice other changes.
     struct buffer *sizes;
+    // NULL, or lines of gitignore(5), relative both to the archive's top and to each folder that is named.
+    const char *excludes;
+    enum ignore_origin ignores; // the last one that applies
+    bool undoes_umask;          // stores the modes that umask 022 would have given
     // Results
-    size_t omitted_count;           // after a success, `error` describes the first of them
-    size_t entry_count;             // 0 if nothing has matched
-    char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"; empty if the consumer has failed
+    bool needs_trees;                 // FEATURES_TREES
+    size_t ignored_count;             // by IGNORE_GIT
+    char ignored[ARCHIVE_ERROR_SIZE]; // the first paths of those
+    size_t omitted_count;             // after a success, `error` describes the first of them
+    size_t entry_count;               // 0 if nothing has matched
+    char error[ARCHIVE_ERROR_SIZE];   // "PATH: cause"; empty if the consumer has failed
 };
 
 bool archive_names_contents(const char *path); // true if only the contents of this folder are stored

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 
 #include "node/cli/files/archive.h"
+#include "node/cli/files/manifest.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
@@ -22,7 +23,18 @@ static struct archive_source source_of(const struct definition_files *files, con
     for (size_t i = 0; i < files->source_count; i++)
         paths[i] =
             arena_text_format(arena, "%s%s", files->sources[i][0] == '/' ? "" : prefix, files->sources[i]);
-    return (struct archive_source){.paths = paths, .path_count = files->source_count};
+    const bool is_copy =
+        definition_seals_files(&(struct definition){.files = *files}); // `cp` sends files as they are
+    const char *excludes = "";
+    for (size_t i = 0; i < files->exclude_count; i++)
+        excludes = arena_text_format(arena, "%s%s\n", excludes, files->excludes[i]);
+    return (struct archive_source){.paths = paths,
+                                   .path_count = files->source_count,
+                                   .excludes = excludes,
+                                   .ignores = is_copy                ? IGNORE_OPTION
+                                              : files->keeps_ignored ? IGNORE_OWN
+                                                                     : IGNORE_GIT,
+                                   .undoes_umask = !is_copy};
 }
 
 static struct content_stream stream_of(const struct attachment *attachment, struct client *client,
@@ -50,20 +62,71 @@ static int report(int outcome, const struct definition_files *files, const struc
     return outcome ? refuse(files, content_stream_explain(client, outcome)) : COMMAND_DONE;
 }
 
+// Call this once after the files were packed, before the job is signed.
+static void note_packed(struct definition_files *files, const struct archive_source *source)
+{
+    files->needs_trees |= source->needs_trees;
+    if (source->ignored_count)
+        print_notice(
+            "left out %s that git ignores (%s); --attach-ignored, or attach_ignored in a job file, sends all",
+            print_count(source->ignored_count, "path").text, source->ignored);
+}
+
 int attachments_hash_from(struct definition_files *files, struct attachments_origin origin)
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     if (!origin.prefix || !files->source_count)
         return COMMAND_DONE;
     struct archive_source source = source_of(files, origin.prefix, &arena);
-    return report(content_stream_hash(&origin.seal, archive_pack, &source, &files->attached), files, &source,
-                  NULL);
+    const int outcome = content_stream_hash(&origin.seal, archive_pack, &source, &files->attached);
+    note_packed(files, &source);
+    return report(outcome, files, &source, NULL);
 }
 
-int attachments_hash(struct job_schema_job *job)
+struct listing { // makes the manifest of an archive on its way to `consume`
+    struct archive_source source;
+    struct manifest *manifest;
+    content_stream_consumer *consume;
+    void *sink;
+};
+
+static bool consume_listed(void *context, struct bytes data)
 {
-    return attachments_hash_from(&job->definition.files,
-                                 (struct attachments_origin){.prefix = job->attach_prefix});
+    struct listing *listing = context;
+    (void)manifest_add(listing->manifest, data);
+    return listing->consume(listing->sink, data);
+}
+
+static bool produce_listed(void *context, content_stream_consumer *consume, void *sink)
+{
+    struct listing *listing = context;
+    listing->consume = consume;
+    listing->sink = sink;
+    return archive_pack(&listing->source, consume_listed, listing);
+}
+
+int attachments_hash(struct job_schema_job *job, struct arena *arena)
+{
+    CLEANUP(manifest_deinit) struct manifest manifest = {0};
+    struct definition_files *files = &job->definition.files;
+    if (!job->attach_prefix || !files->source_count)
+        return COMMAND_DONE;
+    struct listing listing = {.source = source_of(files, job->attach_prefix, arena), .manifest = &manifest};
+    const int outcome =
+        content_stream_hash(&(struct content_seal){0}, produce_listed, &listing, &files->attached);
+    if (manifest.state == MANIFEST_COMPLETE)
+        job->manifest =
+            bytes_of(arena_keep(arena, manifest.entries.data, manifest.entries.size), manifest.entries.size);
+    note_packed(files, &listing.source);
+    return report(outcome, files, &listing.source, NULL);
+}
+
+static bool are_equal(const char *const *a, size_t a_count, const char *const *b, size_t b_count)
+{
+    bool is_same = a_count == b_count;
+    for (size_t i = 0; is_same && i < a_count; i++)
+        is_same = strcmp(a[i], b[i]) == 0;
+    return is_same;
 }
 
 int attachments_check_kept(const struct job_schema_job *job, const struct definition *base)
@@ -72,10 +135,11 @@ int attachments_check_kept(const struct job_schema_job *job, const struct defini
     if (job->attach_prefix || !base || !files->attached.size_bytes ||
         !content_ref_equal(&files->attached, &base->files.attached))
         return COMMAND_DONE;
-    bool is_same = files->source_count == base->files.source_count;
-    for (size_t i = 0; is_same && i < files->source_count; i++)
-        is_same = strcmp(files->sources[i], base->files.sources[i]) == 0;
-    return is_same
+    if (files->keeps_ignored != base->files.keeps_ignored ||
+        !are_equal(files->excludes, files->exclude_count, base->files.excludes, base->files.exclude_count))
+        return refuse(files,
+                      "to change what is left out, give --attach again, or remove `content` from `attach`");
+    return are_equal(files->sources, files->source_count, base->files.sources, base->files.source_count)
                ? COMMAND_DONE
                : refuse(files, "`content` names the old files; remove it from `attach` to read the paths");
 }

@@ -21,9 +21,10 @@ struct attachments { // what one command has uploaded; starts zeroed
 
 void attachments_deinit(struct attachments *attachments);
 
-// Sets `files.attached` from the paths, if those are to be read.
-int attachments_hash(struct job_schema_job *job) WARN_UNUSED;
-// Fails if the job names new paths, but keeps the content of its present version `base`, which may be NULL.
+// Sets `files.attached` from the paths, if those are to be read, and the job's manifest in `arena`.
+int attachments_hash(struct job_schema_job *job, struct arena *arena) WARN_UNUSED;
+// Fails if the job names new paths or excludes, but keeps the content of its present version `base`, which
+// may be NULL.
 int attachments_check_kept(const struct job_schema_job *job, const struct definition *base) WARN_UNUSED;
 
 struct attachments_origin {

@@ -6,6 +6,8 @@
 #include "node/cli/files/archive.h"
 #include "node/runner/exec/environment.h"
 
+static const char ANY_DEPTH[] = "**"; // known by its address, because two variables also give two stars
+
 struct expected_reading {
     const char *const *globs; // one for each component, and then NULL
     bool has_wildcard;
@@ -58,23 +60,36 @@ void expected_add(struct expected_files *expected, const char *pattern, struct a
         if (decides && begins_at_wildcard)
             add_reading(expected, end, has_wildcard, arena);
         is_decided |= decides;
-        *end++ = replace_variables(name, arena);
+        *end++ = next && strcmp(name, ANY_DEPTH) == 0 ? ANY_DEPTH : replace_variables(name, arena);
     }
 }
 
+// Follows all ways to match at once: `is_due[i]` says that glob i may take the next name.
 static enum expected_match match_reading(const struct expected_reading *reading, const char *path)
 {
     AUTO_FREE char *copy = base_copy_text(path);
-    const char *const *glob = reading->globs;
+    const char *const *globs = reading->globs;
     char *rest = NULL;
+    size_t count = 0;
+    while (globs[count])
+        count++;
+    AUTO_FREE bool *is_due = base_alloc(count + 1, sizeof *is_due);
+    is_due[0] = true;
     for (const char *name = strtok_r(copy, "/", &rest); name; name = strtok_r(NULL, "/", &rest)) {
-        if (!*glob)
+        if (is_due[count])
             return EXPECTED_FOUND;
-        if (strcmp(*glob, name) != 0 && fnmatch(*glob, name, FNM_PERIOD) != 0)
-            return EXPECTED_NOT;
-        glob++;
+        for (size_t i = 0; i + 1 < count; i++)
+            is_due[i + 1] |= is_due[i] && globs[i] == ANY_DEPTH;
+        for (size_t i = count; i-- > 0;) {
+            const bool matches =
+                is_due[i] && (strcmp(globs[i], name) == 0 || fnmatch(globs[i], name, FNM_PERIOD) == 0);
+            is_due[i + 1] |= matches;
+            is_due[i] = matches && globs[i] == ANY_DEPTH;
+        }
     }
-    return *glob ? EXPECTED_PARENT : reading->has_wildcard ? EXPECTED_FOUND : EXPECTED_NAMED;
+    if (is_due[count])
+        return reading->has_wildcard ? EXPECTED_FOUND : EXPECTED_NAMED;
+    return memchr(is_due, true, count) ? EXPECTED_PARENT : EXPECTED_NOT;
 }
 
 enum expected_match expected_match(const struct expected_files *expected, const char *path)

@@ -367,11 +367,16 @@ static int upload_snapshot(struct content_stream *stream, struct archive_source 
     return outcome ? outcome : content_stream_upload(stream, read_snapshot, &snapshot);
 }
 
-static void collect(struct content_stream stream, const char *const *globs, size_t count)
+static void collect(struct content_stream stream, const char *excludes, const char *const *globs,
+                    size_t count)
 {
     CLEANUP(buffer_deinit) struct buffer sizes = {0};
-    struct archive_source source = {
-        .paths = globs, .path_count = count, .is_globs = true, .may_omit = true, .sizes = &sizes};
+    struct archive_source source = {.paths = globs,
+                                    .path_count = count,
+                                    .is_globs = true,
+                                    .may_omit = true,
+                                    .sizes = &sizes,
+                                    .excludes = excludes};
     int outcome = content_stream_hash(&stream.seal, archive_pack, &source, &stream.ref);
     if (!outcome && !source.entry_count)
         end(source.omitted_count ? FILES_FAILED : FILES_DONE, source.omitted_count ? source.error : globs[0]);
@@ -399,7 +404,8 @@ static void enter_folder(const char *text)
         fail_at(text);
 }
 
-static void finish(struct client *client, const char *key_word, const char *const *words, size_t count)
+static void finish(struct client *client, const char *key_word, const char *excludes,
+                   const char *const *words, size_t count)
 {
     enum { JOB = FILES_FOLDER_COUNT, HOME, DIRECTORY, GLOBS };
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
@@ -410,7 +416,7 @@ static void finish(struct client *client, const char *key_word, const char *cons
         enter_folder(words[i]);
     struct hash key;
     collect((struct content_stream){.client = client, .job = words[JOB], .seal = read_seal(key_word, &key)},
-            words + GLOBS, count - GLOBS);
+            excludes, words + GLOBS, count - GLOBS);
 }
 
 _Noreturn void files_process_main(void)
@@ -429,9 +435,9 @@ _Noreturn void files_process_main(void)
     if (count > 1 && strcmp(words[0], "stage") == 0)
         stage(&client, words[1], words + 2, count - 2);
     else if (count > FILES_FOLDER_COUNT && strcmp(words[0], "finish") == 0)
-        finish(&client, "", words + 1, count - 1);
-    else if (count > 1 + FILES_FOLDER_COUNT && strcmp(words[0], "seal") == 0)
-        finish(&client, words[1], words + 2, count - 2);
+        finish(&client, "", "", words + 1, count - 1);
+    else if (count > 2 + FILES_FOLDER_COUNT && strcmp(words[0], "seal") == 0)
+        finish(&client, words[1], words[2], words + 3, count - 3);
     else if (count > 1 && strcmp(words[0], "clear") == 0)
         clear(words[1]);
     end(FILES_DONE, "");

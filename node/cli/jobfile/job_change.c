@@ -103,6 +103,8 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     const struct definition *before = base->definition;
     if (!definition->source)
         definition->source = before->source;
+    if (content_ref_equal(&definition->files.attached, &before->files.attached))
+        definition->files.changes = NULL;
     if (before->version >= INT64_MAX - 1) { // no valid version follows, so replace the job as a whole
         job_change_set_first(definition, before->incarnation + 2, stamp);
         return;

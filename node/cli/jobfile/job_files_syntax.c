@@ -7,6 +7,10 @@
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/runner/exec/spawn.h"
+#include "proto/record/features.h"
+
+#define TREES_SUFFIX "-" FEATURES_TREES // of `content`
 
 static bool read_list(struct job_reading *reading, const struct job_file_node *node, const char *const **list,
                       size_t *count)
@@ -36,7 +40,9 @@ bool job_files_read_content(struct job_reading *reading, const struct job_file_n
     if (dash &&
         hex_decode(print_format("%.*s", (int)(dash - node->text), node->text).text, &ref->hash, HASH_SIZE))
         ref->size_bytes = strtoull(dash + 1, &end, 10);
-    return (end && !*end && ref->size_bytes && ref->size_bytes <= CONTENT_SIZE_MAX) ||
+    const bool needs_trees = end && strcmp(end, TREES_SUFFIX) == 0;
+    reading->definition->files.needs_trees |= needs_trees;
+    return (end && (!*end || needs_trees) && ref->size_bytes && ref->size_bytes <= CONTENT_SIZE_MAX) ||
            job_reading_fail(
                reading, node,
                "expected HASH-SIZE as `katydid show` prints it; without `content`, the paths are read");
@@ -56,16 +62,40 @@ bool job_files_check_attach(struct job_reading *reading, const struct job_file_n
     return true;
 }
 
+bool job_files_read_exclude(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition_files *files = &reading->definition->files;
+    return read_list(reading, node, &files->excludes, &files->exclude_count);
+}
+
+bool job_files_read_ignored(struct job_reading *reading, const struct job_file_node *node)
+{
+    const char *text = node->text ? node->text : "";
+    reading->definition->files.keeps_ignored = name_is_listed(text, "yes,true");
+    return name_is_listed(text, "yes,true,no,false") || job_reading_fail(reading, node, "expected yes or no");
+}
+
+bool job_files_check_attached(struct job_reading *reading, const struct job_file_node *node)
+{
+    const struct definition *job = reading->definition;
+    const bool is_copy = job->argument_count && strcmp(job->argv[0], SPAWN_OWN_PROGRAM) == 0;
+    return job->files.source_count || is_copy ||
+           job_reading_fail(reading, node,
+                            "the job has no attached files; to leave out a node, use --not-node");
+}
+
 bool job_files_read_collect(struct job_reading *reading, const struct job_file_node *node)
 {
     struct definition_files *files = &reading->definition->files;
     if (!read_list(reading, node, &files->collect, &files->collect_count))
         return false;
-    for (size_t i = 0; i < files->collect_count; i++)
+    for (size_t i = 0; i < files->collect_count; i++) {
+        files->needs_trees |= strstr(files->collect[i], "**/") != NULL; // 1.1 would take it for one star
         if (strstr(arena_text_format(reading->value.arena, "/%s/", files->collect[i]), "/../"))
             return job_reading_fail(reading, job_file_item(node, i),
                                     "%.200s leads out of its folder; use an absolute path",
                                     files->collect[i]);
+    }
     return true;
 }
 
@@ -93,10 +123,23 @@ void job_files_print_paths(struct buffer *out, const void *record)
 
 void job_files_print_content(struct buffer *out, const void *record)
 {
-    const struct content_ref *ref = &((const struct definition *)record)->files.attached;
-    if (ref->size_bytes)
-        buffer_add_format(out, "%s-%llu", print_hex(&ref->hash, HASH_SIZE).text,
-                          (unsigned long long)ref->size_bytes);
+    const struct definition_files *files = &((const struct definition *)record)->files;
+    if (files->attached.size_bytes)
+        buffer_add_format(out, "%s-%llu%s", print_hex(&files->attached.hash, HASH_SIZE).text,
+                          (unsigned long long)files->attached.size_bytes,
+                          files->needs_trees ? TREES_SUFFIX : "");
+}
+
+void job_files_print_exclude(struct buffer *out, const void *record)
+{
+    const struct definition_files *files = &((const struct definition *)record)->files;
+    yaml_writer_values(out, files->excludes, files->exclude_count);
+}
+
+void job_files_print_ignored(struct buffer *out, const void *record)
+{
+    if (((const struct definition *)record)->files.keeps_ignored)
+        buffer_add_text(out, "yes");
 }
 
 void job_files_print_collect(struct buffer *out, const void *record)

@@ -5,7 +5,9 @@
 #include "node/cli/jobfile/job_reading_state.h"
 
 job_reading_key job_files_read_paths, job_files_read_content, job_files_check_attach, job_files_read_collect,
-    job_files_read_upstream;
+    job_files_read_upstream, job_files_read_exclude, job_files_read_ignored, job_files_check_attached;
+void job_files_print_exclude(struct buffer *out, const void *record);
+void job_files_print_ignored(struct buffer *out, const void *record);
 void job_files_print_paths(struct buffer *out, const void *record);
 void job_files_print_content(struct buffer *out, const void *record);
 void job_files_print_collect(struct buffer *out, const void *record);

@@ -142,6 +142,15 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
     job_yaml_print_beside(definition, definition, name, out);
 }
 
+void job_yaml_print_file_changes(const struct definition *definition, struct buffer *out)
+{
+    if (!definition->files.changes)
+        return;
+    buffer_add_text(out, "    # files: ");
+    yaml_writer_comment(out, definition->files.changes);
+    buffer_add_text(out, "\n");
+}
+
 bool job_yaml_is_same(const struct definition *a, const struct definition *b)
 {
     CLEANUP(buffer_deinit) struct buffer first = {0}, second = {0};

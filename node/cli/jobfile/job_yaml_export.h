@@ -17,5 +17,7 @@ void job_yaml_print_beside(const struct definition *definition, const struct def
 // Returns true if the two differ in nothing that a job file can say. Signing `a` in place of `b` would then
 // take a job over from its author without showing a change.
 bool job_yaml_is_same(const struct definition *a, const struct definition *b);
+// Appends a comment with the attached files that this version has changed, if its signer has noted them.
+void job_yaml_print_file_changes(const struct definition *definition, struct buffer *out);
 
 #endif

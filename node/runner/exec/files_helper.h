@@ -6,7 +6,7 @@
 //
 //     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER KEY]...  restores or unpacks FOLDER/tree; asks NODE first
 //     finish TREE TREE JOB HOME DIRECTORY [GLOB]...       fingerprints the trees, unless "", and collects
-//     seal KEY TREE TREE JOB HOME DIRECTORY [GLOB]...     the same, and encrypts what it collects
+//     seal KEY EXCLUDES TREE TREE JOB ...                 the same, and encrypts what it collects
 //     clear FOLDER                                        removes a copy
 //
 // KEY is a pair key (proto/record/sealed_files.h) in hex, or "". A hot upgrade passes `finish` and `seal` on.

@@ -220,6 +220,16 @@ const char *start_files_directory(const struct check *check, const struct enviro
                                                           : check->definition.directory;
 }
 
+// Adds one word, with a line for each pattern.
+static void add_excludes(struct files_task *task, const struct definition_files *files)
+{
+    CLEANUP(buffer_deinit) struct buffer lines = {0};
+    for (size_t i = 0; i < files->exclude_count; i++)
+        buffer_add_format(&lines, "%s\n", files->excludes[i]);
+    buffer_add_u8(&lines, 0);
+    files_task_add(task, (const char *)lines.data);
+}
+
 struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
                                         const struct environment *environment)
 {
@@ -231,8 +241,10 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
     memcpy(plan.copies, check->copies, sizeof plan.copies);
     memcpy(plan.user, check->user.name, sizeof plan.user);
     files_task_add(&plan.task, check->files_key[0] ? "seal" : "finish");
-    if (check->files_key[0])
+    if (check->files_key[0]) {
         files_task_add(&plan.task, check->files_key);
+        add_excludes(&plan.task, &definition->files);
+    }
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
         files_task_add(&plan.task, staged_path(&runner->staged, &plan.copies[i]).text);
     files_task_add(&plan.task, check->occurrence.job);

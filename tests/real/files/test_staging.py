@@ -174,7 +174,7 @@ class Staging(FilesCase):
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", folder], check=True)
         try:
             for job, size in ("a", 2), ("b", 2), ("c", 3):
-                one.add(job, "--event", "x", "--attach", self.write(job, bytes(size * MEGABYTE)), "--", "true")
+                one.add(job, "--event", "x", "--attach", self.write(job, b"x" * size * MEGABYTE), "--", "true")
             self.assertEqual([(row["outcome"], row["reason_code"]) for row in (self.run_job(one, job) for job in "abc")],
                              [("ok", None), ("ok", None), ("failed", "files_no_space")])
         finally:

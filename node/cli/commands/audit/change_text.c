@@ -83,6 +83,7 @@ static void say_command(struct change_text *out, const struct definition *job)
     say_words(out, "on ", job->selectors, job->selector_count);
     say_words(out, "not on ", job->not_nodes, job->not_node_count);
     say_words(out, "sending ", job->files.sources, job->files.source_count);
+    say_words(out, "without ", job->files.excludes, job->files.exclude_count);
     say_words(out, "collecting ", job->files.collect, is_download ? 0 : job->files.collect_count);
     SAY(out, "as %s:", job->user);
     if (job->shell || job->script)
@@ -151,8 +152,9 @@ static int print_base(struct change_list *list, const struct change *change, con
     return COMMAND_DONE;
 }
 
-// Says the first lines that the diff adds, or else those that it removes.
-static void say_diff(struct change_text *out)
+// Says the first lines that the diff adds, or else those that it removes. A note of the changed files stands
+// for their hash.
+static void say_diff(struct change_text *out, bool names_files)
 {
     enum { LINE_COUNT = 3 };
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
@@ -161,6 +163,8 @@ static void say_diff(struct change_text *out)
     for (const char *rest = out->diff; *rest;) {
         const char *line = arena_text_next_line(&arena, &rest);
         line += strspn(line, " ");
+        if (names_files && text_starts_with(line, "+     attach: "))
+            continue;
         if ((!adds || line[0] == '+') && ++count <= LINE_COUNT)
             buffer_add_format(&out->detail, "%s%s",
                               count > 1 ? "; "
@@ -198,6 +202,7 @@ static int describe_definition(struct change_list *list, const struct change *ch
         RETURN_IF_ERROR(print_base(list, change, &job, &before));
     if (!job.batch.count || out->lists_tasks) {
         job_yaml_print_brief(&job, out->subject, &after);
+        job_yaml_print_file_changes(&job, &after);
         print_tasks(&job.batch, &after);
         if (!hash_is_zero(&change->entry.private_hash))
             buffer_add_format(&after, "    # salted hash of the input: %s\n",
@@ -213,7 +218,7 @@ static int describe_definition(struct change_list *list, const struct change *ch
         say_nodes(out, list->session, request.targets, request.target_count);
     }
     if (before.size)
-        say_diff(out);
+        say_diff(out, job.files.changes);
     else
         say_command(out, &job);
     if (job.batch.count && !out->lists_tasks) {

@@ -11,6 +11,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/attachments.h"
+#include "node/cli/files/file_changes.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
@@ -190,6 +191,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(
         sign_definition(&session.signer, &job->definition, GATE_TYPED, session_add(&session), &id));
     RETURN_IF_ERROR(session_put(&session));
+    file_changes_remember(&session, job);
     const int status = attachments_replicate(&attachments, &session.client);
     RESULT_SHOW(json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",
                           document_number(definition->incarnation), "record", document_hex(&id, sizeof id),
@@ -211,6 +213,6 @@ int commands_add(const struct command_line *line)
     if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
         return print_failure("%s", error.error.text);
     RETURN_IF_ERROR(add_options_check_future(line, &preview, &job.definition, "added"));
-    RETURN_IF_ERROR(attachments_hash(&job));
+    RETURN_IF_ERROR(attachments_hash(&job, &arena));
     return add_to_fleet(line, &job, &preview, &arena);
 }

@@ -14,6 +14,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/attachments.h"
+#include "node/cli/files/file_changes.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
@@ -146,10 +147,12 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     struct job_change_base base;
     if (view->row) {
         job_view_base(&session->trust, view, &base);
+        file_changes_note(session, step->wanted, base.definition, &plan->set.arena);
         job_change_set_next(definition, &base, stamp);
         RETURN_IF_ERROR(demand_fit_triggers_among(session, definition, base.definition, &plan->nodes));
         job_yaml_print_beside(base.definition, definition, name, &step->before);
         job_yaml_print_beside(definition, base.definition, name, &step->after);
+        job_yaml_print_file_changes(definition, &step->after);
         if (source && !has_source(base.definition, source))
             buffer_add_format(&step->after, "    # source: %s\n", source);
     } else {
@@ -523,10 +526,12 @@ static void warn_never_due(const struct plan *plan)
 
 static int put_plan(struct plan *plan)
 {
-    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
+    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++) {
         RETURN_IF_ERROR(attachments_upload(
             &plan->attachments, &plan->session, &step->wanted->definition,
             (struct attachments_origin){.prefix = step->wanted->attach_prefix, .present = step->attached}));
+        file_changes_remember(&plan->session, step->wanted);
+    }
     size_t count;
     AUTO_FREE struct bytes *records = sign_batch_finish(plan->batch, &count);
     if (!plan->session.is_printing)
@@ -607,7 +612,7 @@ static int read_files(const struct command_line *line, struct job_set *set)
         return print_usage("--user `%.80s` is not a valid user name", user);
     RETURN_IF_ERROR(job_set_add_files(set, line->arguments, line->argument_count, &context));
     for (size_t i = 0; i < set->job_count; i++)
-        RETURN_IF_ERROR(attachments_hash(&set->jobs[i]));
+        RETURN_IF_ERROR(attachments_hash(&set->jobs[i], &set->arena));
     job_set_warn_of_groups(set);
     return COMMAND_DONE;
 }

@@ -15,6 +15,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/files/attachments.h"
+#include "node/cli/files/file_changes.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -110,6 +111,7 @@ static void print_change(const char *name, const struct definition *base, const 
     print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
     job_yaml_print_beside(base, definition, name, &before);
     job_yaml_print_beside(definition, base, name, &after);
+    job_yaml_print_file_changes(definition, &after);
     diff_print(buffer_view(&before), buffer_view(&after), stdout);
 }
 
@@ -194,7 +196,9 @@ static int upload_files(struct editing *editing, struct job_schema_job *job)
     const struct attachments_origin origin = {.prefix = job->attach_prefix,
                                               .present = before->files.attached};
     RETURN_IF_ERROR(attachments_check_kept(job, before));
-    RETURN_IF_ERROR(attachments_hash(job));
+    RETURN_IF_ERROR(attachments_hash(job, &editing->set.arena));
+    file_changes_note(editing->session, job, before, &editing->set.arena);
+    file_changes_remember(editing->session, job);
     return attachments_upload(&editing->attachments, editing->session, &job->definition, origin);
 }
 

@@ -116,13 +116,40 @@ static void globs_keep_their_paths(void **state)
     LISTS("d d/f f in in/d in/d.x in/d/e in/d/e/l in/d/f");
 }
 
+static void two_stars_enter_no_link_or_hidden_folder(void **state)
+{
+    (void)state;
+    SHELL("mkdir in/.h && touch f in/.h/f in/d/e/f && ln -s d in/link");
+    PACK(PATHS("**/f"), .is_globs = true);
+    assert_string_equal(download("**/f", NULL), "");
+    LISTS("f in in/d in/d/e in/d/e/f in/d/f");
+    assert_string_equal(download("**/g", NULL), "f: this file was not requested");
+    assert_string_equal(download("./$KATYDID_NODE$KATYDID_JOB/f", NULL), "f: this file was not requested");
+}
+
+static void zeros_and_holes_give_the_same_archive(void **state)
+{
+    (void)state;
+    SHELL("for n in 5000 20000 3000000; do truncate -s $n f && echo x >>f; done && truncate -s 3100000 f && "
+          "cat <f | cat >in/f");
+    PACK(PATHS("f"));
+    const struct content_ref ref = content_ref_of(buffer_view(&packed));
+    PACK(PATHS("in/f"));
+    assert_true(content_ref_matches(&ref, buffer_view(&packed)) && packed.size < 4 * 4096);
+    for (int i = 0; i < 2; i++)
+        assert_string_equal(UNPACK(ARCHIVE_KEEP), "");
+    SHELL("cmp f out/f && echo x | dd of=out/f seek=2000 conv=notrunc status=none");
+    assert_non_null(strstr(UNPACK(ARCHIVE_KEEP), "f: a different file"));
+}
+
 static void bad_sources_are_named(void **state)
 {
     (void)state;
     SHELL("mkfifo pipe && : >f");
     assert_string_equal(PACK(PATHS("none")), "none: No such file or directory");
     assert_string_equal(PACK(PATHS(".")), "pipe: not a regular file, folder or link");
-    assert_string_equal(PACK(PATHS("in/d/e")), "in/d/e/l: the link leads out of its folder");
+    assert_string_equal(PACK(PATHS("in/d/e"), .is_globs = true),
+                        "in/d/e/l: the link leads out of its folder");
     assert_string_equal(PACK(PATHS("in/d/e/l")), "");
     assert_string_equal(PACK(PATHS("in/../f*"), .is_globs = true),
                         "in/../f: the path leads out of its folder");
@@ -169,8 +196,9 @@ static void nothing_leaves_the_folder(void **state)
 
 static void what_a_pattern_collects_is_expected(void **state)
 {
-    static const char *const PATTERNS[] = {"in",         "in/.",       "./in/d/",  "in/*/f",    "in/./d/f",
-                                           "in/[d]/./f", "in/*/./e/l", "in/[x]/f", "in/[x]/./?"};
+    static const char *const PATTERNS[] = {"in",         "in/.",       "./in/d/",    "in/*/f",
+                                           "in/./d/f",   "in/[d]/./f", "in/*/./e/l", "in/[x]/f",
+                                           "in/[x]/./?", "in/**/f",    "in/**",      "in/**/**/e/*"};
     (void)state;
     SHELL("mkdir 'in/[x]' && : >'in/[x]/f' && ln -sf l in/d/e/l");
     for (size_t i = 0; i < 2 * COUNT_OF(PATTERNS); i++) {
@@ -306,6 +334,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_format_is_fixed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_copy_packs_to_the_same_bytes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(globs_keep_their_paths, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(two_stars_enter_no_link_or_hidden_folder, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(zeros_and_holes_give_the_same_archive, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bad_sources_are_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_leaves_the_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_a_pattern_collects_is_expected, set_up, tear_down),

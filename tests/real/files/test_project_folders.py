@@ -1,0 +1,118 @@
+# test_project_folders.py - what is sent of a real project: ignored files, links, holes and modes, and what `history` says.
+import pathlib
+import subprocess
+
+import fleet
+import fleet_case
+import guide
+import needs
+import released
+import suite
+
+NAMES = "a", "b", "ab", ".a", "a b", "a ", "#a", "!a", "*", "B"
+GLOBS = (*NAMES, "a", "b", "*", "**", "**", "**", "***", "a*", "*b", "?", "[ab]", "[!a]*", "[^a-b]", "[[:upper:]]", "**b",
+         r"\*", r"\#a", r"\!a", r"a\ ", ".", "")
+
+
+class ProjectCase(fleet_case.FleetCase):
+    def begin(self, binary=None):
+        self.node = self.fleet.first_node("a", binary=binary)
+        self.here = pathlib.Path(self.fleet.path("scratch"))
+        (self.here / "p").mkdir(parents=True)
+
+    def sh(self, line, status=0):
+        return guide.run_line(f"set -e; umask 022; U='{' '.join(fleet.USER)}'; {line} # exits {status}", self.node, self.here)
+
+    def sent(self, options):
+        self.said = self.sh(f"""katydid exec $U {options} --shell "find . ! -type d -printf '%P\\n' >$PWD/sent" """)
+        return set((self.here / "sent").read_text().splitlines())
+
+
+class ProjectFolders(ProjectCase):
+    def setUp(self):
+        self.begin()
+
+    def draw(self, rng, folder, depth):
+        folder.mkdir()
+        lines = [rng.choice(("", "", "!")) + rng.choice(("", "", "/")) + "/".join(rng.choices(GLOBS, k=rng.choice((1, 1, 2, 2, 3, 4)))) +
+                 rng.choice(("", "", "", "/", "  ", "\r")) for _ in range(rng.randint(0, 2 * depth))]
+        (folder / ".gitignore").write_text("\n".join(lines))
+        for name in {*rng.sample(NAMES, 3), "a"}:
+            if depth and rng.random() < 0.4:
+                self.draw(rng, folder / name, depth - 1)
+            else:
+                (folder / name).touch()
+
+    @suite.slow
+    @needs.program("git")
+    def test_drawn_patterns_agree_with_git(self):
+        rng, top = fleet.seeded_random(), self.here / "p"
+        for number in range(fleet.count(100, 1000)):
+            self.draw(rng, top / str(number), 3)
+        files = {str(path.relative_to(top)) for path in top.rglob("*") if path.is_file()}
+        self.sh("git init -q p")
+        ignored = subprocess.check_output(["git", "-c", "core.excludesFile=", "check-ignore", "--stdin", "-z"], input="\0".join(files), cwd=top, text=True)
+        self.assertEqual(self.sent("--attach p/."), files - set(ignored.split("\0")))
+
+    def test_what_is_left_out(self):
+        self.sh("cd p; mkdir -p .git/info s/d dist; echo own >.git/info/exclude; printf '.env\\n/s/d/*\\ndist\\n*.js' >.gitignore; "
+                "printf 'big\\n!model' >.katydidignore; touch s/{.env,own,big,f} s/d/{x,model} dist/a.js")
+        self.assertEqual(self.sent("--attach p/s --attach p/dist"), {"s/f", "s/d/model", "dist/a.js"})
+        self.assertRegex(self.said, r"left out 3 paths .*p/s/\.env.*--attach-ignored")
+        self.assertEqual(self.sent("--attach p/s --attach-ignored --exclude s/own --exclude d/model"), {"s/f", "s/.env", "s/d/x"})
+        self.sh("katydid cp $U p a:$PWD/up --exclude d/; diff -r -x d p up; test ! -e up/s/d")
+        self.sh("katydid cp $U a:$PWD/p down --exclude s/d; diff -r up down")
+        self.sh("""katydid cp $U "a:$PWD/p/**/[xf]" some --exclude d; test "$(find some -type f)" = some/s/f""")
+        self.assertIn("--not-node", self.sh("katydid exec $U --exclude a -- true", 2))
+        (self.here / "j.yaml").write_text("katydid: 1\njobs:\n  j: {attach: p/., exclude: f, attach_ignored: yes, shell: test -e .git -a ! -e s/f}\n")
+        self.sh("katydid apply $U j.yaml; touch p/new; katydid set j --attach p/.; katydid run j --wait")
+        self.assertIn("--attach again", self.sh("katydid set j --exclude x", 1))
+
+    def test_umask_does_not_change_a_job(self):
+        make = "rm -r p; mkdir -p p/.git p/d; touch p/f p/d/x; chmod +x p/d/x"
+        self.sh(f"{make}; katydid add j $U --attach p/d --attach p/f --shell 'stat -c %a f d/x | xargs'")
+        for umask in "002", "027", "077":
+            self.assertIn("unchanged", self.sh(f"(umask {umask}; {make}); katydid set j --attach p/d --attach p/f"))
+        self.assertIn("600 755", self.sh(f"{make}; chmod 600 p/f; katydid set j --attach p/.; katydid run j --wait; katydid logs j"))
+
+    def test_links_holes_and_any_depth(self):
+        self.sh("ln -s /bin/sh p/sh; echo x >p/log; truncate -s 41G p/log; echo y >>p/log")
+        self.sh("katydid add j $U --attach p/. --collect log --collect 'o/**/*.xml' "
+                "-- ./sh -c 'test -L sh && mkdir -p o/a/b && touch o/0.xml o/a/1.xml o/a/b/2.xml'")
+        self.sh("katydid run j --wait; katydid fetch j got; katydid fetch j got; ls got/o/{0,a/1,a/b/2}.xml; katydid cp $U p a:$PWD/up; test -L up/sh")
+        for copy in "got/log", "up/log":
+            status = (self.here / copy).stat()
+            self.assertEqual((status.st_size, status.st_blocks < 1024), ((41 << 30) + 2, True))
+
+    def test_history_names_the_changed_files(self):
+        (self.here / "j.yaml").write_text("katydid: 1\njobs:\n  j: {attach: p/., shell: 'true'}\n")
+        self.sh("mkdir p/d; touch p/{d/f,d.x,old}; katydid apply $U j.yaml; echo 1 >p/d/f; mv p/old p/new")
+        first = "files: changed d/f, added new, removed old"
+        self.assertIn(first, self.sh("katydid apply $U j.yaml"))
+        self.sh(f"katydid apply $U j.yaml --dry-run --exit-code; rm -r {self.fleet.keys}/manifests; chmod +x p/d.x; touch p/x{{1..30}}")
+        self.assertRegex(self.sh("katydid set j --attach p/."), "files: changed d.x, added x1, .*, and 11 more")
+        history = self.sh("katydid set j --note n >/dev/null; katydid history j")
+        self.assertIn(first, history)
+        self.assertEqual(history.count("files:"), 2)
+        self.assertNotIn("content:", self.sh("katydid history"))
+
+
+class MixedFolders(ProjectCase):
+    @suite.slow
+    def test_attachments_of_the_last_release_still_run(self):
+        self.begin(released.binary("1.1.0"))
+        self.sh("mkdir p/d; echo one >p/d/f; ln -s d/f p/l")
+        self.sh(f"{released.binary('1.1.0')} add j $U --attach p/. --spread all -- grep one l")
+        self.node = self.fleet.join("b", self.node)
+        fleet.wait_until(lambda: self.node.status()["members"]["alive"] == 2, 60, "both are alive")
+        self.sh("until katydid show j; do sleep 0.2; done; katydid run j --wait")
+        self.assertIn("unchanged", self.sh("katydid set j --attach p/."))
+        self.assertIn("added x", self.sh("touch p/x p/y; katydid set j --attach p/. --exclude y; katydid run j --wait"))
+        self.sh("ln -s /bin/sh p")
+        for line in "exec $U --attach p -- true", "exec $U --collect '**/x' -- true":
+            self.assertIn("--not-node: a", self.sh(f"katydid {line}", 1))
+        self.sh("katydid set j --attach p/.; katydid set j --note n; katydid export | grep -e -trees")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
