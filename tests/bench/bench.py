@@ -24,6 +24,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
 import ad_hoc  # noqa: E402
 import at_most_once  # noqa: E402
+import attach  # noqa: E402
 import batches  # noqa: E402
 import budgets  # noqa: E402
 import copies  # noqa: E402
@@ -319,6 +320,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
          "copy-tree": copies.measure_tree, "copy-file": copies.measure_file,
          "events": events.measure, "files": files.measure, "pack": packing.measure, "file-memory": files.measure_memory,
+         "attach": attach.measure,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size, "mass-exec": workers.measure_exec, "silent-exec": workers.measure_silence,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -23,6 +24,7 @@
 
 #define SNAPSHOT_FOLDER "/var/tmp"
 #define NO_SNAPSHOT     "they keep changing, and a copy cannot be written to " SNAPSHOT_FOLDER
+#define TREE_TAG        "katydid-staged-tree"
 #define INDEX           "index" // beside a complete tree; has its stamps
 
 enum {
@@ -39,6 +41,7 @@ static struct {
     size_t count, capacity;
 } stamps;                          // of the entries of a tree, sorted
 static const char *partial_folder; // is emptied after a failure
+static bool is_repair;             // the tree has only intact entries, but not all
 
 static void clear(const char *folder)
 {
@@ -101,14 +104,21 @@ static bool await_reply(void *context, int socket)
 // --- fingerprints ---
 
 // Hashes the name and the inode's change time, which no program can set. Git's index relies on the same.
+// A folder's time changes with its entries, so the size of the list of its attributes, such as ACLs, stands
+// in.
 static uint64_t stamp_of(const char *path, const struct stat *status)
 {
-    const int64_t numbers[] = {status->st_mode, status->st_size, status->st_ctim.tv_sec,
-                               status->st_ctim.tv_nsec};
+    const int64_t file[] = {status->st_mode, status->st_size, status->st_ctim.tv_sec,
+                            status->st_ctim.tv_nsec};
     struct hasher hasher;
     hasher_start(&hasher, "katydid-staged-entry");
     hasher_add_text(&hasher, path);
-    hasher_add(&hasher, numbers, S_ISDIR(status->st_mode) ? sizeof *numbers : sizeof numbers);
+    if (S_ISDIR(status->st_mode)) {
+        const int64_t folder[] = {status->st_mode, status->st_uid, status->st_gid, llistxattr(path, NULL, 0)};
+        hasher_add(&hasher, folder, sizeof folder);
+    } else {
+        hasher_add(&hasher, file, sizeof file);
+    }
     const struct hash hash = hasher_finish(&hasher);
     return reader_u64(&(struct reader){.rest = bytes_of(hash.b, HASH_SIZE)});
 }
@@ -142,38 +152,48 @@ static struct hash fingerprint_of(const char *tree)
         stamps.count = 0;
     else
         qsort(stamps.items, stamps.count, sizeof *stamps.items, sorted_by_uint64);
-    return hash_tagged("katydid-staged-tree", stamp_bytes());
+    return hash_tagged(TREE_TAG, stamp_bytes());
 }
 
-// Removes the entries below `folder` that the index lacks.
-static void prune(const char *folder, struct bytes index)
+// Removes what the index lacks at and below `path`, which is `name` in `parent`. Returns the number of
+// entries that stay.
+static size_t prune(int parent, const char *name, const char *path, struct bytes index)
 {
-    DIR *entries = opendir(folder);
+    struct stat status;
+    size_t count = 1;
+    if (fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        fail_at(path);
+    const uint64_t stamp = stamp_of(path, &status);
+    if (!bsearch(&stamp, index.data, index.size / sizeof stamp, sizeof stamp, sorted_by_uint64)) {
+        if ((errno = -file_remove_tree(parent, name)))
+            fail_at(path);
+        return 0;
+    }
+    if (!S_ISDIR(status.st_mode))
+        return count;
+    DIR *entries = opendir(path);
     if (!entries)
-        return;
+        fail_at(path);
     for (const struct dirent *entry; (entry = readdir(entries));) {
-        AUTO_FREE char *path = print_new("%s/%s", folder, entry->d_name);
-        struct stat status;
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || lstat(path, &status) != 0)
-            continue;
-        const uint64_t stamp = stamp_of(path, &status);
-        if (!bsearch(&stamp, index.data, index.size / sizeof stamp, sizeof stamp, sorted_by_uint64))
-            clear(path);
-        else if (S_ISDIR(status.st_mode))
-            prune(path, index);
+        AUTO_FREE char *below = print_new("%s/%s", path, entry->d_name);
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            count += prune(dirfd(entries), entry->d_name, below, index);
     }
     closedir(entries);
+    return count;
 }
 
-// Removes what runs have added to the tree. Returns true if it is then as it was unpacked.
+// Removes what runs have added or changed, and ends the process if the tree is then as it was unpacked.
+// Returns false if there is no tree.
 static bool restore(const char *folder)
 {
     CLEANUP(buffer_deinit) struct buffer index = {0};
     if (!enter(folder) || file_load(INDEX, SIZE_MAX, &index) != 0 || !index.size || !enter(FILES_TREE))
         return false;
-    prune(".", buffer_view(&index));
-    report.fingerprints[0] = fingerprint_of(".");
-    return bytes_equal(buffer_view(&index), stamp_bytes());
+    report.fingerprints[0] = hash_tagged(TREE_TAG, buffer_view(&index));
+    if (prune(AT_FDCWD, ".", ".", buffer_view(&index)) * sizeof *stamps.items == index.size)
+        end(FILES_DONE, "");
+    return true;
 }
 
 // Waits for the next tick of the clock that stamps files, so that any further change gets another time.
@@ -213,12 +233,13 @@ static bool unpack_within_space(void *context, struct bytes data)
 
 static void unpack_archive(const struct content_stream *stream, const char *folder)
 {
-    struct archive_target target = {.directory =
+    struct archive_target target = {.policy = is_repair ? ARCHIVE_KEEP : ARCHIVE_CREATE,
+                                    .directory =
                                         open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
     target.allows_any_link = strcmp(folder, ".") == 0; // attached files, as opposed to an upstream run's
     if (target.directory < 0)
         fail_at(folder);
-    if (files_space_bytes(target.directory) < stream->ref.size_bytes)
+    if (!is_repair && files_space_bytes(target.directory) < stream->ref.size_bytes)
         end(FILES_NO_SPACE, "");
     require(content_stream_download(stream, unpack_within_space, &target), target.error);
     if (!archive_finish(&target))
@@ -310,13 +331,15 @@ static void stage(struct client *client, const char *folder, const char *const *
     CLEANUP(file_close_fd) int top = open(folder, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (top < 0 || (errno = -confine_writes(top)))
         fail_at(folder);
-    if (restore(folder))
-        return;
+    // Upstream files start over, because unpack_tasks() skips the folders that exist.
+    is_repair = restore(folder) && word_count == SOURCE_WORD_COUNT && strcmp(sources[4], ".") == 0;
     partial_folder = folder;
-    clear(folder);
-    (void)mkdir(folder, 0700);
-    if (!enter(folder) || mkdir(FILES_TREE, 0755) != 0 || !enter(FILES_TREE))
-        fail_at(folder);
+    if (!is_repair) {
+        clear(folder);
+        (void)mkdir(folder, 0700);
+        if (!enter(folder) || mkdir(FILES_TREE, 0755) != 0 || !enter(FILES_TREE))
+            fail_at(folder);
+    }
     for (size_t i = 0; i + SOURCE_WORD_COUNT <= word_count; i += SOURCE_WORD_COUNT)
         unpack(client, sources + i);
     report.fingerprints[0] = fingerprint_of(".");

@@ -11,11 +11,14 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "node/runner/exec/overlay_mount.h"
 #include "node/runner/exec/script_file.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 
 #define FOLDER "files"
+#define LOWER  FOLDER "/lower"
 
 enum {
     // Helpers at a time and per user
@@ -35,7 +38,16 @@ enum {
 
 struct staged_copy {
     struct run_id id;
-    enum copy_state { COPY_INCOMPLETE, COPY_CHANGED, COPY_FRESH, COPY_USED, COPY_DISCARDED } state;
+    enum copy_state { // a run prefers the later ones
+        COPY_DISCARDED,
+        COPY_UNMOUNTED, // the changes of an overlay
+        COPY_INCOMPLETE,
+        COPY_CHANGED,
+        COPY_FRESH,
+        COPY_USED,
+        COPY_OVERLAY,
+    } state;
+    bool is_lower;           // it is in LOWER
     struct staged_wish wish; // the latest
     struct hash definition;  // the job's current one at that time
     struct hash fingerprint;
@@ -47,14 +59,26 @@ struct staged_copy {
 };
 
 struct copy_name {
-    char text[sizeof FOLDER "/" + 2 * sizeof(struct run_id)];
+    char text[sizeof FOLDER "//" + 4 * sizeof(struct run_id)];
 };
+
+static struct copy_name name_in(const char *folder, const struct run_id *id)
+{
+    struct copy_name name;
+    hex_encode(id->b, sizeof id->b, stpcpy(stpcpy(name.text, folder), "/"));
+    return name;
+}
 
 static struct copy_name name_of(const struct run_id *id)
 {
-    struct copy_name name = {FOLDER "/"};
-    hex_encode(id->b, sizeof id->b, name.text + strlen(name.text));
-    return name;
+    return name_in(FOLDER, id);
+}
+
+static int move(const struct staged_files *staged, const struct run_id *id, const char *from, const char *to)
+{
+    return renameat(staged->directory, name_in(from, id).text, staged->directory, name_in(to, id).text) == 0
+               ? 0
+               : -errno;
 }
 
 static struct staged_path folder_of(const struct staged_files *staged, const struct run_id *copy)
@@ -87,6 +111,18 @@ static struct staged_copy *add_copy(struct staged_files *staged, struct staged_c
 static bool has_served(const struct staged_copy *copy)
 {
     return copy->state == COPY_USED || copy->state == COPY_CHANGED;
+}
+
+// Returns true if a command uses the copy or an overlay of it.
+static bool is_in_use(const struct staged_files *staged, const struct staged_copy *copy)
+{
+    for (size_t i = 0; copy->is_lower && i < staged->count; i++) {
+        const struct staged_copy *other = &staged->items[i];
+        if (memcmp(&other->id, &copy->id, RUN_ID_SIZE / 2) == 0 &&
+            (other->state == COPY_OVERLAY || staged->is_in_use(staged->context, &other->id)))
+            return true;
+    }
+    return staged->is_in_use(staged->context, &copy->id);
 }
 
 static size_t count_removers(const struct staged_files *staged, uid_t user)
@@ -140,6 +176,8 @@ static struct hash definition_of(const struct staged_files *staged, const struct
 
 static bool has_expired(const struct staged_files *staged, const struct staged_copy *copy, uint64_t now_ms)
 {
+    if (copy->state == COPY_OVERLAY) // its start was put off
+        return now_ms >= copy->wanted_ms + OBSOLETE_MS;
     const struct hash definition = definition_of(staged, &copy->wish);
     if (!hash_equal(&definition, &copy->definition) || (has_served(copy) && copy->wish.is_single_use))
         return now_ms >= copy->wanted_ms + OBSOLETE_MS;
@@ -157,8 +195,7 @@ static bool make_space(struct staged_files *staged, uint64_t now_ms)
             return true;
         const bool is_idle = has_served(copy) || (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
                              (copy->state == COPY_FRESH && now_ms >= copy->wanted_ms + OBSOLETE_MS);
-        if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) &&
-            !staged->is_in_use(staged->context, &copy->id))
+        if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) && !is_in_use(staged, copy))
             oldest = copy;
     }
     if (oldest)
@@ -171,9 +208,13 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
     for (size_t i = staged->count; i-- > 0;) {
         struct staged_copy *copy = &staged->items[i];
         struct stat status;
-        if (copy->state != COPY_DISCARDED || copy->helper.child ||
-            staged->is_in_use(staged->context, &copy->id))
+        if (copy->state != COPY_DISCARDED || copy->helper.child || is_in_use(staged, copy))
             continue;
+        if (copy->is_lower)
+            copy->is_lower = move(staged, &copy->id, LOWER, FOLDER) == -ENOSPC;
+        if (copy->is_lower)
+            continue;
+        overlay_unmount(staged->directory, name_of(&copy->id).text);
         if (unlinkat(staged->directory, name_of(&copy->id).text, AT_REMOVEDIR) == 0 ||
             fstatat(staged->directory, name_of(&copy->id).text, &status, AT_SYMLINK_NOFOLLOW) != 0) {
             *copy = staged->items[--staged->count];
@@ -188,14 +229,32 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
     }
 }
 
+// Moves the changes of all past overlays into one folder, so that one helper removes them.
+static void discard_unmounted(struct staged_files *staged)
+{
+    const struct staged_copy *first = NULL;
+    for (size_t i = 0; i < staged->count; i++) {
+        struct staged_copy *copy = &staged->items[i];
+        if (copy->state != COPY_UNMOUNTED)
+            continue;
+        copy->state = COPY_DISCARDED;
+        if (first)
+            (void)move(staged, &copy->id, FOLDER, name_of(&first->id).text);
+        else
+            first = copy;
+    }
+}
+
 void staged_tick(struct staged_files *staged)
 {
     const uint64_t now_ms = clock_now_ms();
+    discard_unmounted(staged);
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
         files_helper_tick(&copy->helper);
-        if (copy->state == COPY_DISCARDED || !has_expired(staged, copy, now_ms) ||
-            staged->is_in_use(staged->context, &copy->id))
+        if (copy->is_lower && is_in_use(staged, copy))
+            copy->wanted_ms = now_ms;
+        if (copy->state == COPY_DISCARDED || !has_expired(staged, copy, now_ms) || is_in_use(staged, copy))
             continue;
         copy->state = COPY_DISCARDED;
         if (copy->helper.child)
@@ -206,16 +265,38 @@ void staged_tick(struct staged_files *staged)
     remove_discarded(staged, now_ms);
 }
 
-bool staged_verify(struct staged_files *staged, const struct run_id *id, const struct hash *fingerprint)
+// --- after a run ---
+
+bool staged_needs_fingerprint(const struct staged_files *staged, const struct run_id *id)
+{
+    const struct staged_copy *copy = FIND_BY(staged->items, staged->count, id, id);
+    return copy && copy->state != COPY_OVERLAY && !copy->wish.expects_changes;
+}
+
+void staged_assume_changed(struct staged_files *staged, const struct run_id *id)
 {
     struct staged_copy *copy = FIND_BY(staged->items, staged->count, id, id);
+    if (copy)
+        copy->state = copy->state == COPY_OVERLAY ? COPY_DISCARDED : COPY_CHANGED;
+}
+
+bool staged_release(struct staged_files *staged, const struct run_id *id, const struct hash *fingerprint)
+{
+    struct staged_copy *copy = FIND_BY(staged->items, staged->count, id, id);
+    bool has_changed;
     if (!copy || copy->state == COPY_DISCARDED)
         return false;
-    copy->wanted_ms = clock_now_ms();
-    const bool is_intact = hash_equal(fingerprint, &copy->fingerprint);
-    copy->state = is_intact && copy->state != COPY_CHANGED ? COPY_USED : COPY_CHANGED;
-    return !is_intact && !hash_is_zero(fingerprint) && !copy->wish.is_single_use &&
-           !copy->wish.expects_changes;
+    if (copy->state == COPY_OVERLAY) {
+        overlay_unmount(staged->directory, name_of(id).text);
+        copy->state = COPY_UNMOUNTED;
+        has_changed = overlay_has_changed(staged->directory, name_of(id).text, FILES_TREE);
+    } else {
+        const bool is_intact = hash_equal(fingerprint, &copy->fingerprint);
+        copy->wanted_ms = clock_now_ms();
+        copy->state = is_intact && copy->state != COPY_CHANGED ? COPY_USED : COPY_CHANGED;
+        has_changed = !is_intact && !hash_is_zero(fingerprint);
+    }
+    return has_changed && !copy->wish.is_single_use && !copy->wish.expects_changes;
 }
 
 // --- unpacking ---
@@ -225,7 +306,7 @@ static bool has_sibling(const struct staged_files *staged, const struct staged_c
 {
     for (size_t i = 0; i < staged->count; i++) {
         const struct staged_copy *other = &staged->items[i];
-        if (other->state != COPY_DISCARDED && (other->state != COPY_INCOMPLETE || other->helper.child) &&
+        if (other->state >= COPY_INCOMPLETE && (other->state != COPY_INCOMPLETE || other->helper.child) &&
             hash_equal(&other->wish.key, &copy->wish.key))
             return true;
     }
@@ -258,6 +339,11 @@ static void apply_report(struct staged_files *staged, struct staged_copy *copy,
             copy->problem = reason_make(REASON_FILES_NO_SPACE);
         break;
     default:
+        if (copy->restore_ms) { // a run has left something that its user cannot undo
+            process_log(EFFECT_INFO, "cannot repair %s: %s; unpacking a new copy",
+                        folder_of(staged, &copy->id).text, report->detail);
+            copy->state = COPY_DISCARDED;
+        }
         copy->problem = reason_make(REASON_FILES_NOT_UNPACKED, report->detail);
     }
 }
@@ -305,19 +391,63 @@ static struct staged_copy *get_copy(struct staged_files *staged, const struct st
     struct staged_copy *best = NULL;
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
-        if (copy->state == COPY_DISCARDED || !hash_equal(&copy->wish.key, &wish->key))
+        if (copy->state < COPY_INCOMPLETE || !hash_equal(&copy->wish.key, &wish->key))
             continue;
-        if ((wish->is_exclusive || copy->state == COPY_CHANGED) &&
-            staged->is_in_use(staged->context, &copy->id))
+        const bool is_shared = copy->is_lower || (!wish->is_exclusive && copy->state != COPY_CHANGED &&
+                                                  copy->state != COPY_OVERLAY);
+        if (!is_shared && is_in_use(staged, copy))
             continue;
         if (!best || copy->state > best->state || (copy->state == best->state && copy->helper.child))
             best = copy;
     }
     if (!best) {
-        best = add_copy(staged, (struct staged_copy){0});
+        best = add_copy(staged, (struct staged_copy){.state = COPY_INCOMPLETE});
         randombytes_buf(&best->id, sizeof best->id);
     }
     return best;
+}
+
+static int mount_overlay(const struct staged_files *staged, struct staged_copy *copy,
+                         const struct run_id *overlay, const struct account *user)
+{
+    if (!copy->is_lower) {
+        if (mkdirat(staged->directory, LOWER, 0700) != 0 && errno != EEXIST)
+            return -errno;
+        if (move(staged, &copy->id, FOLDER, LOWER) != 0)
+            return -errno;
+        copy->is_lower = true;
+    }
+    // FOLDER may be a mount point.
+    CLEANUP(file_close_fd) int folder = openat(staged->directory, FOLDER, O_PATH | O_CLOEXEC);
+    return overlay_mount(folder, name_of(overlay).text + sizeof FOLDER,
+                         name_in(LOWER, &copy->id).text + sizeof FOLDER, user);
+}
+
+// Answers with a new overlay of a complete copy. If the first mount fails, runs get the copy itself.
+static struct staged_answer add_overlay(struct staged_files *staged, struct staged_copy *copy,
+                                        const struct account *user)
+{
+    struct staged_copy overlay = {
+        .id = copy->id, .state = COPY_DISCARDED, .wish = copy->wish, .wanted_ms = copy->wanted_ms};
+    struct staged_answer answer = {.state = STAGED_READY, .copy = copy->id};
+    randombytes_buf(overlay.id.b + RUN_ID_SIZE / 2, RUN_ID_SIZE / 2);
+    const bool is_first = !copy->is_lower;
+    const int error = mount_overlay(staged, copy, &overlay.id, user);
+    copy->state = COPY_USED;
+    if (!error) {
+        overlay.state = COPY_OVERLAY;
+        answer.copy = overlay.id;
+    } else if (is_first && (!copy->is_lower || move(staged, &copy->id, LOWER, FOLDER) == 0)) {
+        copy->is_lower = false;
+        staged->may_mount = error == -ENOSPC || error == -EBUSY || error == -EXDEV; // a user can cause these
+        process_log(EFFECT_INFO, "cannot mount an overlay: %s; runs get copies of their files",
+                    strerror(-error));
+    } else {
+        copy->state = COPY_DISCARDED;
+        answer = (struct staged_answer){.state = STAGED_PENDING};
+    }
+    add_copy(staged, overlay);
+    return answer;
 }
 
 struct staged_answer staged_request(struct staged_files *staged, const struct staged_wish *wish,
@@ -332,6 +462,8 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         copy->state = COPY_INCOMPLETE;
         copy->restore_ms = now_ms;
     }
+    if (copy->is_lower || (copy->state == COPY_FRESH && staged->may_mount && !wish->wants_copy))
+        return add_overlay(staged, copy, user);
     if (copy->state != COPY_INCOMPLETE)
         return (struct staged_answer){.state = STAGED_READY, .copy = copy->id};
     if (copy->answered_ms && now_ms >= copy->answered_ms + REPEAT_MS + copy->pause_ms) {
@@ -356,22 +488,31 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
                                   .reason = copy->problem};
 }
 
-void staged_open(struct staged_files *staged)
+static void find_copies(struct staged_files *staged, bool is_lower)
 {
-    staged->launcher.owner = (struct children_owner){on_change, staged};
-    const int fd = openat(staged->directory, FOLDER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int fd = openat(staged->directory, is_lower ? LOWER : FOLDER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *folder = fd < 0 ? NULL : fdopendir(fd);
     if (!folder)
         return;
-    struct staged_copy copy = {.state = COPY_DISCARDED};
+    struct staged_copy copy = {.state = COPY_DISCARDED, .is_lower = is_lower};
     for (const struct dirent *entry; (entry = readdir(folder));)
         if (hex_decode(entry->d_name, copy.id.b, sizeof copy.id.b))
             add_copy(staged, copy);
     closedir(folder);
 }
 
+void staged_open(struct staged_files *staged)
+{
+    staged->launcher.owner = (struct children_owner){on_change, staged};
+    staged->may_mount = overlay_is_usable();
+    find_copies(staged, true);
+    find_copies(staged, false);
+}
+
 void staged_close(struct staged_files *staged)
 {
+    if (staged->count)
+        overlay_unmount_all(staged->directory, FOLDER);
     for (size_t i = 0; i < staged->count; i++)
         files_helper_close(&staged->items[i].helper);
     free(staged->items);

@@ -3,6 +3,10 @@
 // A copy is a folder with a random name that belongs to the job's user. The runner only creates it and
 // removes it when empty; the rest is done by files_helper.h. That a copy is complete is known only in memory.
 // A new runner discards all copies that no run uses, so nothing needs to be synced.
+//
+// Where mounts work, a copy moves to DIR/files/lower, out of its user's reach, and each run gets an overlay
+// of it. The names of both have the same first half, which tells a new runner what its runs still need.
+// Elsewhere runs work in the copy itself, which is repaired between them.
 #ifndef NODE_RUNNER_EXEC_STAGED_FILES_H
 #define NODE_RUNNER_EXEC_STAGED_FILES_H
 
@@ -21,6 +25,7 @@ struct staged_files {
 
     struct staged_copy *items; // owned
     size_t count, capacity;
+    bool may_mount;
 };
 
 struct staged_wish {
@@ -28,8 +33,9 @@ struct staged_wish {
     struct node_id signer;
     struct hash source; // stands for the nodes that upstream files come from; zero for attached files
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    bool is_exclusive;    // they do so only one after the other
+    bool is_exclusive;    // without overlays, they do so only one after the other
     bool expects_changes; // the run collects from it
+    bool wants_copy;      // instead of an overlay
     bool is_single_use;   // no later run is expected
 };
 
@@ -50,9 +56,12 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
                                     const struct account *user, const struct files_task *sources);
 struct staged_path staged_path(const struct staged_files *staged,
                                const struct run_id *copy); // of its tree; "" for a zero id
-// Call after each run. A copy with another fingerprint is restored before its next use. Returns true if that
-// is unexpected.
-bool staged_verify(struct staged_files *staged, const struct run_id *id, const struct hash *fingerprint);
+bool staged_needs_fingerprint(const struct staged_files *staged, const struct run_id *id);
+// Call after each run; `fingerprint` is zero if there is none. Unmounts an overlay, or has a copy with
+// another fingerprint repaired before its next use. Returns true if the run has made unexpected changes.
+bool staged_release(struct staged_files *staged, const struct run_id *id, const struct hash *fingerprint);
+// Call instead before a command after which nothing is checked.
+void staged_assume_changed(struct staged_files *staged, const struct run_id *id);
 void staged_tick(struct staged_files *staged); // reclaims copies; call once a second
 
 #endif

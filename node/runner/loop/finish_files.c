@@ -31,8 +31,9 @@ static void complete(struct runner *runner, struct processes_run *run, const str
     struct processes_files *files = &run->files;
     if (report && files->task.grants.size)
         add_collection(&run->frame, report);
-    for (size_t i = 0; report && i < FILES_FOLDER_COUNT; i++)
-        if (staged_verify(&runner->staged, &files->copies[i], &report->fingerprints[i]))
+    for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
+        if (staged_release(&runner->staged, &files->copies[i],
+                           report ? &report->fingerprints[i] : &(struct hash){{0}}))
             frame_add_reason(&run->frame, REASON_CONST(FILES_CHANGED));
     files_helper_close(&files->helper);
     files_task_deinit(&files->task);

@@ -35,8 +35,7 @@ static void spawn_command(struct runner *runner, struct streams_item *item, cons
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     item->attached = check->definition.files.attached.hash;
     item->copy = check->copies[FILES_ATTACHED];
-    // No check follows this command, so its copy counts as changed from the start.
-    staged_verify(&runner->staged, &item->copy, &(struct hash){{0}});
+    staged_assume_changed(&runner->staged, &item->copy);
     masker_free(item->masker);
     item->masker = opened_secrets_new_masker(&check->secrets);
     stream_command_start(&item->command, &runner->children, &run.run, &request);

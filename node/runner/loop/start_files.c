@@ -84,6 +84,14 @@ static struct hash hash_upstream_nodes(const struct check *check)
     return hasher_finish(&hasher);
 }
 
+// An overlay ends with its run, which background processes outlive. And the step of `upgrade` may hand over
+// to a version that cannot unmount it.
+static bool wants_copy(const struct definition *definition)
+{
+    return definition->background == DEFINITION_BACKGROUND_KEEP ||
+           (definition->argument_count && strcmp(definition->argv[0], SPAWN_OWN_PROGRAM) == 0);
+}
+
 // A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
 // run that works in its copy has it to itself.
 static struct staged_wish wish_of(const struct check *check, enum files_folder folder,
@@ -93,6 +101,7 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
     const bool works_there = folder == FILES_ATTACHED && environment_works_in_files(definition);
     struct staged_wish wish = {.signer = check->entry->signer,
                                .is_exclusive = works_there,
+                               .wants_copy = wants_copy(definition),
                                .expects_changes = works_there && definition->files.collect_count,
                                .is_single_use =
                                    folder == FILES_UPSTREAM ||
@@ -104,6 +113,7 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
     hasher_add(&hasher, &wish.signer, sizeof wish.signer);
     hasher_add_u64(&hasher, check->user.user);
     hasher_add_u64(&hasher, wish.is_exclusive);
+    hasher_add_u64(&hasher, wish.wants_copy);
     if (folder == FILES_ATTACHED) {
         hasher_add(&hasher, &definition->files.attached, sizeof definition->files.attached);
     } else {
@@ -236,9 +246,12 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
     const struct definition *definition = &check->definition;
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     struct processes_files plan = {0};
-    if (!definition_has_files(definition))
-        return plan;
+    bool is_checked[FILES_FOLDER_COUNT];
     memcpy(plan.copies, check->copies, sizeof plan.copies);
+    for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
+        is_checked[i] = staged_needs_fingerprint(&runner->staged, &plan.copies[i]);
+    if (!definition->files.collect_count && !is_checked[FILES_ATTACHED] && !is_checked[FILES_UPSTREAM])
+        return plan;
     memcpy(plan.user, check->user.name, sizeof plan.user);
     files_task_add(&plan.task, check->files_key[0] ? "seal" : "finish");
     if (check->files_key[0]) {
@@ -246,7 +259,7 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
         add_excludes(&plan.task, &definition->files);
     }
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
-        files_task_add(&plan.task, staged_path(&runner->staged, &plan.copies[i]).text);
+        files_task_add(&plan.task, is_checked[i] ? staged_path(&runner->staged, &plan.copies[i]).text : "");
     files_task_add(&plan.task, check->occurrence.job);
     files_task_add(&plan.task, account_work_dir(&check->user));
     const char *directory = start_files_directory(check, environment);

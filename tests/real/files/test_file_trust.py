@@ -1,6 +1,7 @@
 # test_file_trust.py - nodes and their users choose no path of `fetch` and `cp`, and neither read nor block a copy.
 import os
 import pathlib
+import signal
 
 import fleet
 import fleet_case
@@ -72,13 +73,16 @@ class FileTrust(fleet_case.FleetCase):
     def hold_up(self, count, *user):
         """Starts jobs whose helpers hang: each finds a pipe that its job has put in place of the index of its files."""
         for number in range(count):
-            self.sh(f"echo {number} >g; katydid add j{number} {' '.join(user)} --event go --attach g "
+            self.sh(f"echo {number} >g; katydid add j{number} {' '.join(user)} --event go --attach g --background keep "  # no overlay
                     f"--shell 'rm -f g ../index; mkfifo ../index'; katydid run j{number} --wait")
         self.a.run("emit", "go")
         fleet.wait_until(lambda: self.count_helpers() == count, 30, "the helpers hang")
 
+    def helpers(self):
+        return [pid for pid in processes.descendants_of(self.a.runner) if processes.name_of(pid) == "katydid-files"]
+
     def count_helpers(self):
-        return [*map(processes.name_of, processes.descendants_of(self.a.runner))].count("katydid-files")
+        return len(self.helpers())
 
     @needs.root
     def test_helpers_hold_up_only_their_own_user(self):
@@ -98,8 +102,17 @@ class FileTrust(fleet_case.FleetCase):
         self.a.environment["KATYDID_SHORT_FILES_DEADLINE"] = "1"
         self.a.start()
         self.hold_up(1, *fleet.USER)
-        self.assertIn("no progress", fleet.wait_until(lambda: self.a.ended("j0", "failed"), 30, "the run fails")[0]["reason"])
-        fleet.wait_until(lambda: "j0" in self.a.run("status", status=None).stdout, 30, "status names the job")
+        fleet.wait_until(lambda: len(self.a.ended("j0", "ok")) == 2, 30, "a copy that cannot be repaired is replaced")
+        fleet.wait_until(lambda: not self.count_helpers(), 30, "it is removed")
+        network = self.a.network_process()
+        self.sh("katydid add j1 $U --directory $PWD --collect f --shell 'touch began; until [ -e gate ]; do sleep .1; done'; katydid run j1")
+        fleet.wait_until((self.here / "began").exists, 30, "the run starts")
+        processes.send(network, signal.SIGSTOP)
+        (self.here / "gate").touch()
+        processes.send(fleet.wait_until(self.helpers, 30, "the helper waits for the store")[0], signal.SIGSTOP)
+        processes.send(network, signal.SIGCONT)
+        self.assertIn("no progress", fleet.wait_until(lambda: self.a.ended("j1", "failed"), 30, "the run fails")[0]["reason"])
+        fleet.wait_until(lambda: "j1" in self.a.run("status", status=None).stdout, 30, "status names the job")
 
 
 if __name__ == "__main__":

@@ -70,6 +70,13 @@ class FilesCase(fleet_case.FleetCase):
 
 
 class Staging(FilesCase):
+    def node_without_overlays(self):
+        one = self.fleet.node("one")
+        one.prefix = ["unshare", "--mount"] if needs.mounts.is_met() else []
+        one.init()
+        one.start()
+        return one
+
     def check_sharing(self, one, *user):
         tool = self.write("tool", b'#!/bin/sh\necho "$KATYDID_FILES"\n')
         added = one.run("add", "a", *user, "--event", "x", "--node", "one", "--attach", tool, "--", "./tool")
@@ -87,7 +94,7 @@ class Staging(FilesCase):
         return tool, second
 
     def test_a_copy_is_shared_until_it_is_changed_but_not_among_keys(self):
-        one = self.fleet.first_node()
+        one = self.node_without_overlays()
         user = ["--user", "nobody"] if fleet.USER else []
         tool, copy = self.check_sharing(one, *user)
         one.run("add", "c", "--operator", one.operator("bob"), *user, "--event", "x", "--attach", tool, "--", "$KATYDID_FILES/tool")
@@ -107,7 +114,7 @@ class Staging(FilesCase):
         self.check_sharing(one)
 
     def test_tasks_share_a_copy_unless_they_work_in_it(self):
-        one = self.fleet.first_node()
+        one = self.node_without_overlays()
         log = self.write("log", b"")
         tool = self.write("tool", f'#!/bin/sh\necho "$KATYDID_FILES" >> {log}; mkdir "$1" && touch "$1/$KATYDID_TASK"\n'.encode())
         submit = ("submit", *fleet.USER, "--wait", "--attach", tool, "--each-line", "-")

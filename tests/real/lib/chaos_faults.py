@@ -4,7 +4,6 @@
 # A third value, if present, is a dict of further facts for the judge (chaos_rules.py).
 # The first node is never stopped or killed, so that its memory can be compared over the whole run.
 import os
-import shutil
 import signal
 import subprocess
 import threading
@@ -12,7 +11,7 @@ import time
 
 import processes
 from chaos_network import both_ways, of_host, one_way
-from fleet import wait_until
+from fleet import remove_folder, wait_until
 
 
 def shuffled(fleet, rng):
@@ -156,7 +155,7 @@ def restored_voter(fleet, rng):
 
     def restore():
         cut_power(node)
-        shutil.rmtree(node.directory)
+        remove_folder(node.directory)
         os.rename(image, node.directory)
         node.start()
     return [node.name], restore, {"restored": node.name}

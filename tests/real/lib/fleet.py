@@ -375,7 +375,7 @@ class Fleet:
         if os.environ.get("KATYDID_KEEP") == "1":
             print(f"kept: {self.folder}")
         else:
-            shutil.rmtree(self.folder, ignore_errors=True)
+            remove_folder(self.folder)
         return faults
 
 
@@ -389,6 +389,19 @@ def start_together(nodes):
     return time.monotonic()
 
 
+def overlays_in(folder):
+    """Returns the mount points of runs."""
+    with open("/proc/self/mounts", encoding="utf-8", errors="replace") as mounts:
+        return [line.split()[1] for line in mounts if line.startswith(f"katydid {folder}/")]
+
+
+def remove_folder(folder):
+    """Also removes the mounts of killed agents."""
+    for place in overlays_in(folder):
+        subprocess.run(["umount", "-l", place], check=False)
+    shutil.rmtree(folder, ignore_errors=True)
+
+
 def remove_stale_folders():
     """Removes directories left by killed tests. Recent ones are kept: their test may be in a container that shares
     /tmp."""
@@ -396,7 +409,7 @@ def remove_stale_folders():
         owner = name.split("-")[2:3] if name.startswith("katydid-real-") else []
         path = os.path.join(tempfile.gettempdir(), name)
         if owner and owner[0].isdigit() and not os.path.exists(f"/proc/{owner[0]}") and is_old(path):
-            shutil.rmtree(path, ignore_errors=True)
+            remove_folder(path)
 
 
 def is_old(path):

@@ -68,6 +68,12 @@ def _can_mount():
     return root.is_met() and subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
+def _has_overlays():
+    def describe(path):
+        return subprocess.run(["findmnt", "-no", "FSTYPE,PROPAGATION", "-T", path], capture_output=True, text=True, check=False).stdout
+    return mounts.is_met() and not any(word in describe("/") + describe(tempfile.gettempdir()) for word in ("overlay", "slave"))
+
+
 def _has_hooks():
     if "KATYDID_TESTING" in os.environ:  # set by CMake
         return os.environ["KATYDID_TESTING"] == "1"
@@ -77,6 +83,7 @@ def _has_hooks():
 root = Need("root", lambda: os.geteuid() == 0)
 home = Need("a home directory", lambda: os.path.isdir(pwd.getpwuid(os.geteuid()).pw_dir))
 mounts = Need("root with mount namespaces", _can_mount)
+overlays = Need("root outside a container", _has_overlays)
 namespaces = Need("root with network namespaces and the program ip", lambda: not network.namespaces_missing())
 descriptor_counts = Need("root or Linux 6.2", lambda: root.is_met() or os.stat("/proc/self/fd").st_size > 0)
 hooks = Need("a build with KATYDID_TESTING", _has_hooks)

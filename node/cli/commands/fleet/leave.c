@@ -20,6 +20,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/disk/agent_dir.h"
+#include "node/runner/exec/overlay_mount.h"
 
 enum {
     CONFIRM_MS = 30000, // how long an online node may take to follow `drain NODE`
@@ -168,6 +169,7 @@ static int erase(const char *directory)
     static const char *const ENTRIES[] = {"net", "runner",  "scripts", "files",
                                           "bin", "control", "pin",     "lock"};
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
+    overlay_unmount_all(descriptor, "files"); // after a crash
     for (size_t i = 0; i < COUNT_OF(ENTRIES) && !error; i++) {
         error = file_remove_tree(descriptor, ENTRIES[i]);
         if (error)
