@@ -170,6 +170,7 @@ int attachments_draft(struct session *session, struct definition_files *files,
     const int outcome = content_stream_draft(&stream, archive_pack, &source);
     files->attached = stream.ref;
     origin->has_draft = stream.has_draft;
+    note_packed(files, &source);
     return report(outcome, files, &source, &session->client);
 }
 

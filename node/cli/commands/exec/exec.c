@@ -324,6 +324,8 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     if (copy) {
         RETURN_IF_ERROR(copy->on_selected(copy->context, &session, &definition, &nodes, &origin.seal));
         RETURN_IF_ERROR(attachments_draft(&session, &definition.files, &origin));
+        if (definition.files.needs_trees) // which older nodes lack
+            RETURN_IF_ERROR(transient_run_fit(&session, &definition, &arena));
     }
     RETURN_IF_ERROR(plan_run(&session, &arena, &definition, &nodes));
     if (is_dry) {
