@@ -38,8 +38,14 @@ void replication_deinit(struct replication *replication)
     *replication = (struct replication){.timer = replication->timer};
 }
 
+static size_t output_size_of(const struct replication_item *item)
+{
+    return item->envelope.data[0] == ENVELOPE_SEGMENT ? item->envelope.size : 0;
+}
+
 static void remove_item(struct replication *state, size_t at)
 {
+    state->output_size -= output_size_of(&state->items[at]);
     item_free(&state->items[at]);
     SORTED_REMOVE(state->items, state->count, at);
     if (!state->count) { // a partition makes the list long
@@ -210,9 +216,16 @@ static void add_item(struct ledger *ledger, const struct replication_item *item,
         remove_item(state, at);
         anti_entropy_forget(ledger);
     }
+    for (size_t at = 0; state->output_size > REPLICATION_OUTPUT_SIZE_MAX;) {
+        while (!output_size_of(&state->items[at]))
+            at++;
+        remove_item(state, at);
+        anti_entropy_forget(ledger);
+    }
     struct replication_item *added = APPEND(state->items, state->count, state->capacity);
     *added = *item;
     buffer_add(&added->envelope, envelope.data, envelope.size);
+    state->output_size += output_size_of(added);
     if (!added->awaits_turn)
         send_item(ledger, added);
     for (size_t i = 0; added->awaits_turn && i < added->holder_count; i++)

@@ -23,6 +23,7 @@ enum {
     REPLICATION_HOLDER_MAX = 16,
     // If more records await acknowledgement, the oldest is dropped; anti-entropy will deliver it later
     REPLICATION_WAITING_COUNT_MAX = BOUND(4096, 4),
+    REPLICATION_OUTPUT_SIZE_MAX = 16 * 1024 * 1024, // the same for the bytes of output among them
     REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
     REPLICATION_TURN_MS = 3,     // the turns are spread over this time per node of the job
     REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
@@ -67,6 +68,7 @@ struct replication_sender {               // a node that is owed acknowledgement
 struct replication {
     struct replication_item *items; // owned, oldest first
     size_t count, capacity;
+    size_t output_size;                 // of the items that are output, in bytes
     struct replication_sender *senders; // owned; sorted by id
     size_t sender_count, sender_capacity;
     struct timeout timer; // the next resend of any item

@@ -243,10 +243,24 @@ static void awaited_record_is_not_evicted_by_a_flood(void **state)
     assert_true(replication_is_stored(&core->ledger, ticket, ticket, &awaited));
 }
 
+static void waiting_output_is_bounded_by_size(void **state)
+{
+    (void)state;
+    static const uint8_t output[LIMIT_RECORD_SIZE_MAX] = {ENVELOPE_SEGMENT};
+    const size_t count = REPLICATION_OUTPUT_SIZE_MAX / sizeof output;
+    const struct node_id absent = {{7}};
+    for (size_t i = 0; i < 2 * count; i++)
+        replication_record_at(&core->ledger, &(struct hash){{(uint8_t)i, (uint8_t)(i >> 8)}},
+                              i ? bytes_of(output, sizeof output) : bytes_of_text("x"), &absent, 1);
+    assert_in_range(core->ledger.replication.count, count, count + 2);
+    assert_int_equal(core->ledger.replication.items[0].envelope.size, 1); // other records stay
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(record_is_resent_to_a_silent_replica),
+        SUPPORT_CORE_TEST(waiting_output_is_bounded_by_size),
         SUPPORT_CORE_TEST(awaited_record_is_not_evicted_by_a_flood),
         SUPPORT_CORE_TEST(record_not_durable_here_is_handed_over_despite_acks),
         SUPPORT_CORE_TEST(departed_replica_is_not_waited_for),
