@@ -7,14 +7,17 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "node/os/idle_memory.h"
+
 enum { BATCH_PIPE_COUNT = 64 }; // pipes read per loop iteration
 
 struct output_pipe { // stdout or stderr of a run
     struct output_run *run;
     int fd; // -1 if closed
     uint8_t stream;
-    bool has_ended;    // all writers have closed the pipe, or the run is over
-    bool is_late;      // became readable while reading was paused
+    bool has_ended; // all writers have closed the pipe, or the run is over
+    bool is_late;   // became readable while reading was paused
+    bool is_wide;
     uint64_t consumed; // bytes consumed by the runner
     uint64_t seen;     // stream offset up to which data has been delivered
     uint64_t end;      // stream offset at the first check with `has_ended`; UINT64_MAX before
@@ -35,6 +38,7 @@ static void close_pipe(struct output_pipe *pipe)
     if (pipe->fd < 0)
         return;
     epoll_ctl(pipe->run->output->set, EPOLL_CTL_DEL, pipe->fd, NULL);
+    pipe->run->output->wide_count -= pipe->is_wide;
     close(pipe->fd);
     pipe->fd = -1;
 }
@@ -86,32 +90,51 @@ static void end_pipe(struct output_pipe *pipe)
     emit_end(run->output, run->id);
 }
 
-// Copies the start of the pipe into the read buffer without consuming it. Returns the number of bytes.
-static size_t peek_pipe(const struct output *output, const struct output_pipe *pipe)
+// Copies the start of the pipe to `out` without consuming it. Returns the number of bytes.
+static size_t peek_pipe(const struct output *output, const struct output_pipe *pipe, uint8_t *out,
+                        size_t size_max)
 {
-    ssize_t size = tee(pipe->fd, output->copies[1], OUTPUT_READ_SIZE, SPLICE_F_NONBLOCK);
+    ssize_t size = tee(pipe->fd, output->copies[1], size_max, SPLICE_F_NONBLOCK);
     for (ssize_t done = 0; done < size;) {
-        ssize_t part = read(output->copies[0], output->memory + done, (size_t)(size - done));
+        ssize_t part = read(output->copies[0], out + done, (size_t)(size - done));
         assert(part > 0);
         done += part;
     }
     return size > 0 ? (size_t)size : 0;
 }
 
-static void deliver(struct output_pipe *pipe)
+// If the kernel refuses, the output is only slower.
+static void widen(struct output *output, struct output_pipe *pipe)
+{
+    if (pipe->is_wide || output->wide_count == OUTPUT_WIDE_COUNT_MAX)
+        return;
+    pipe->is_wide = fcntl(output->copies[1], F_SETPIPE_SZ, OUTPUT_WIDE_SIZE) > 0 &&
+                    fcntl(pipe->fd, F_SETPIPE_SZ, OUTPUT_WIDE_SIZE) > 0;
+    output->wide_count += pipe->is_wide;
+}
+
+// Delivers what is new among the `size` bytes in the pipe.
+static void deliver(struct output_pipe *pipe, size_t size)
 {
     struct output *output = pipe->run->output;
-    size_t size = peek_pipe(output, pipe), skip = (size_t)(pipe->seen - pipe->consumed);
+    if (pipe->consumed >= OUTPUT_WIDE_SIZE && size > OUTPUT_READ_SIZE / 2) {
+        widen(output, pipe);
+        memory_expect_bulk();
+    }
+    size = MIN_OF(size, (size_t)(pipe->is_wide ? OUTPUT_WIDE_SIZE : OUTPUT_READ_SIZE));
+    AUTO_FREE uint8_t *memory = base_resize(NULL, size, 1);
+    const size_t skip = (size_t)(pipe->seen - pipe->consumed);
+    size = peek_pipe(output, pipe, memory, size);
     if (size <= skip)
         return;
     struct event event = {.kind = EVENT_OUTPUT, .is.output = {.run = pipe->run->id, .stream = pipe->stream}};
     event.is.output.position = pipe->seen;
-    event.is.output.data = bytes_of(output->memory + skip, size - skip);
+    event.is.output.data = bytes_of(memory + skip, size - skip);
     pipe->seen = pipe->consumed + size;
     feed_event(output->feed, &event);
 }
 
-// Passes new output from the pipe to the core. Only the first OUTPUT_READ_SIZE bytes in the pipe are
+// Passes new output from the pipe to the core. Only the first bytes in the pipe are
 // examined, so the rest is delivered once the runner has removed earlier data from the pipe.
 static void check_pipe(struct output_pipe *pipe)
 {
@@ -125,7 +148,7 @@ static void check_pipe(struct output_pipe *pipe)
         pipe->end = MIN_OF(pipe->end, until);
     pipe->is_late = pipe->run->output->is_paused;
     if (until > pipe->seen && !pipe->is_late)
-        deliver(pipe);
+        deliver(pipe, (size_t)size);
     if (pipe->fd >= 0 && pipe->seen >= pipe->end)
         end_pipe(pipe);
 }
@@ -167,8 +190,6 @@ static void open_pipe(struct output_run *run, size_t index, int fd, uint64_t con
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed)
 {
     *output = (struct output){.feed = feed, .set = epoll_create1(EPOLL_CLOEXEC)};
-    // The buffer is not zeroed, so its pages use no memory until they are needed.
-    output->memory = base_resize(NULL, OUTPUT_READ_SIZE, 1);
     output->poll.data = output;
     if (output->set < 0 || pipe2(output->copies, O_CLOEXEC | O_NONBLOCK) ||
         uv_poll_init(loop, &output->poll, output->set) || uv_poll_start(&output->poll, UV_READABLE, readable))
@@ -274,6 +295,4 @@ void output_close(struct output *output)
         while (output->runs[i])
             remove_run(output, &output->runs[i]);
     uv_close((uv_handle_t *)&output->poll, set_closed);
-    free(output->memory);
-    output->memory = NULL;
 }

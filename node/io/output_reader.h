@@ -7,6 +7,9 @@
 // offsets. While the disk lags (output_pause) nothing is read, so the pipes fill and jobs block. When both
 // pipes of a run are closed and fully delivered, an EVENT_OUTPUT with `end` follows.
 //
+// Each filling of a pipe thus costs a sync. A pipe that is full after OUTPUT_WIDE_SIZE bytes gets that size,
+// and is read in one piece. Only a few do, because the kernel limits the pipe memory of a user.
+//
 // The pipes are in a private epoll set, which costs four system calls per run besides the reads. libuv
 // handles would cost fourteen, plus two loop iterations to close. The set is edge-triggered (EPOLLET) because
 // delivered data stays in the pipe.
@@ -17,7 +20,12 @@
 
 #include "node/io/event_feed.h"
 
-enum { OUTPUT_READ_SIZE = 64 * 1024, OUTPUT_SLOT_COUNT = 256 };
+enum {
+    OUTPUT_READ_SIZE = 64 * 1024,
+    OUTPUT_WIDE_SIZE = 1024 * 1024,
+    OUTPUT_WIDE_COUNT_MAX = 4,
+    OUTPUT_SLOT_COUNT = 256,
+};
 
 struct output_run;
 
@@ -31,7 +39,7 @@ struct output {
     struct output_run *removed;
     bool is_reading;
     bool is_paused;
-    uint8_t *memory; // owned; read buffer
+    size_t wide_count;
 };
 
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed);

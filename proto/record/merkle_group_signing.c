@@ -36,11 +36,11 @@ void envelope_group_signed_bytes(const struct hash *root, struct buffer *out)
     buffer_add(out, root, sizeof *root);
 }
 
-// Signs eight drafts, or up to four and their neighbours, with one signature. The Merkle tree is an array in
-// which node n has children 2n and 2n + 1, and the last eight entries are the record ids.
-static void sign_group(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count)
+// The Merkle tree is an array in which node n has children 2n and 2n + 1, and the last eight entries are the
+// record ids.
+void envelope_sign_group(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count)
 {
-    const size_t step = count == ENVELOPE_GROUP_COUNT ? 1 : 2;
+    const size_t step = count > ENVELOPE_GROUP_COUNT / 2 ? 1 : 2;
     struct hash tree[2 * ENVELOPE_GROUP_COUNT] = {0};
     struct envelope envelope = {.version = ENVELOPE_VERSION_GROUP, .signer = node_id_of(&signer->key)};
     CLEANUP(buffer_deinit) struct buffer message = {0};
@@ -78,7 +78,7 @@ void envelope_sign_all(const struct envelope_signer *signer, struct envelope_dra
     while (count >= (has_neighbours ? 1 : ENVELOPE_GROUP_COUNT)) {
         const size_t length =
             has_neighbours ? MIN_OF(count, (size_t)ENVELOPE_GROUP_COUNT / 2) : ENVELOPE_GROUP_COUNT;
-        sign_group(signer, drafts, length);
+        envelope_sign_group(signer, drafts, length);
         drafts += length;
         count -= length;
     }

@@ -52,7 +52,7 @@ int envelope_parse(struct bytes input, struct envelope *ret_envelope)
         return ENVELOPE_TOO_LARGE;
     bool is_grouped = envelope.version == ENVELOPE_VERSION_GROUP &&
                       ((envelope.kind >= ENVELOPE_DEFINITION && envelope.kind <= ENVELOPE_RUN_REQUEST) ||
-                       envelope.kind == ENVELOPE_OUTLINE);
+                       envelope.kind == ENVELOPE_OUTLINE || envelope.kind == ENVELOPE_SEGMENT);
     if (envelope.version != ENVELOPE_VERSION && !is_grouped)
         // Stop here, because the rest of the envelope may have a different layout in an unknown version.
         return ENVELOPE_VERSION_NEW;

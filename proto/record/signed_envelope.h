@@ -8,7 +8,7 @@
 // parsed only after verification. Genesis is always signed with a zero fleet id, and its record id becomes
 // the fleet id.
 //
-// Job table records may be signed in groups of eight (version 2), to speed up bulk imports. The signature
+// Job table records and, since 1.2, output may be signed in groups of eight (version 2). The signature
 // then covers "katydid-group-1\0" and the root of a Merkle tree over the eight record ids. The proof holds
 // the record's position (u8) and its Merkle path (3 hashes). Each record can be verified alone, but the group
 // needs only one signature check.
@@ -113,12 +113,14 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
                                struct bytes body, struct buffer *out);
 
 struct envelope_draft {
-    enum envelope_kind kind; // must be a kind of record that the job table holds
+    enum envelope_kind kind; // output, or a kind of record that the job table holds
     struct buffer *record;   // holds the body on input and the envelope on output
     struct record_id id;     // output
     struct hash neighbour;   // id of another record that the signature is to cover, or zero
 };
 
+// Signs up to eight drafts, or up to four and their neighbours, with one signature.
+void envelope_sign_group(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count);
 // Signs all the records in `drafts`. Each group of eight shares one signature, and any left over are signed
 // individually. If any has a neighbour, all are signed in groups of up to four.
 void envelope_sign_all(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count);

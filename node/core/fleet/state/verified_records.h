@@ -10,12 +10,14 @@
 #define NODE_CORE_FLEET_STATE_VERIFIED_RECORDS_H
 
 #include "proto/base/bytes.h"
+#include "proto/record/signed_envelope.h"
 
 enum { VERIFIED_RECORDS_COUNT = BOUND(8192, 2) };
 
 struct verified_records {
     uint8_t key[16];
     uint64_t tags[VERIFIED_RECORDS_COUNT]; // 0 marks an empty slot
+    struct envelope_group group;           // in place of tags, for records that share a signature
 };
 
 // Derives the hash key from `secret`, which no other node may know. The cache must be zeroed.

@@ -23,6 +23,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { GROUP_SEGMENT_COUNT = ENVELOPE_GROUP_COUNT * LOG_RECORD_SEGMENT_COUNT };
+
 struct log_chunk {
     struct log_chunk *next;
     uint64_t offset;
@@ -290,23 +292,55 @@ static void prove_run(struct log *log, struct ledger_segment *segment)
     segment->attempt = run->attempt;
 }
 
-static void write_record(struct runs *runs, struct log *log, struct ledger_segment *segments, size_t count)
+static bool is_bulk(const struct log *log)
 {
+    return log->waiting_bytes >= LIMIT_LOG_SEGMENT_SIZE_MAX &&
+           MIN_OF(log->offset, log->limit_bytes) > LIMIT_OUTPUT_SIZE_DEFAULT;
+}
+
+// Returns true if all peers can verify output that is signed in groups. Any of them may come to read it.
+static bool may_sign_groups(const struct runs *runs)
+{
+    const struct fleet *fleet = runs->jobs->fleet;
+    for (const struct directory_node *node = NULL; (node = directory_next(&runs->self->directory, node));) {
+        if (node->is_worker || node->is_revoked)
+            continue;
+        const struct features *features = fleet_features(fleet, &node->id);
+        if (!features || !features_has(features, FEATURES_TREES))
+            return false;
+    }
+    return true;
+}
+
+// Signs and writes up to GROUP_SEGMENT_COUNT segments.
+static void write_records(struct runs *runs, struct log *log, struct ledger_segment *segments, size_t count)
+{
+    struct buffer records[ENVELOPE_GROUP_COUNT] = {0};
+    struct envelope_draft drafts[ENVELOPE_GROUP_COUNT];
+    size_t record_count = 0;
     for (size_t i = 0; i < count && fleet_is_worker(runs->jobs->fleet, &runs->self->id); i++)
         prove_run(log, &segments[i]);
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    struct buffer envelope = {0};
-    ledger_segments_encode(segments, count, &body);
-    struct record_id id = envelope_sign(&runs->self->signer, ENVELOPE_SEGMENT, buffer_view(&body), &envelope);
-    const struct effect_write write = {.kind = EFFECT_WRITE_SEGMENT,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .record = id.hash,
-                                       .record_kind = ENVELOPE_SEGMENT,
-                                       .signer = runs->self->id,
-                                       .envelope = buffer_view(&envelope)};
-    log->ticket = outbox_write(&runs->self->outbox, &write);
-    *APPEND(log->unsent, log->unsent_count, log->unsent_capacity) =
-        (struct log_record){.id = id.hash, .ticket = log->ticket, .envelope = envelope};
+    for (size_t at = 0; at < count; at += LOG_RECORD_SEGMENT_COUNT) {
+        struct buffer *record = &records[record_count];
+        ledger_segments_encode(segments + at, MIN_OF(count - at, (size_t)LOG_RECORD_SEGMENT_COUNT), record);
+        drafts[record_count++] = (struct envelope_draft){.kind = ENVELOPE_SEGMENT, .record = record};
+    }
+    const bool is_group = is_bulk(log) && may_sign_groups(runs);
+    if (is_group)
+        envelope_sign_group(&runs->self->signer, drafts, record_count);
+    for (size_t i = 0; i < record_count; i++) {
+        if (!is_group)
+            envelope_sign_all(&runs->self->signer, &drafts[i], 1);
+        const struct effect_write write = {.kind = EFFECT_WRITE_SEGMENT,
+                                           .class = EFFECT_WRITE_MUST,
+                                           .record = drafts[i].id.hash,
+                                           .record_kind = ENVELOPE_SEGMENT,
+                                           .signer = runs->self->id,
+                                           .envelope = buffer_view(&records[i])};
+        log->ticket = outbox_write(&runs->self->outbox, &write);
+        *APPEND(log->unsent, log->unsent_count, log->unsent_capacity) =
+            (struct log_record){.id = write.record, .ticket = log->ticket, .envelope = records[i]};
+    }
     log_settled(runs, log);
 }
 
@@ -316,9 +350,9 @@ void log_flush(struct runs *runs, struct log *log)
     log->flushed_ms = runs->self->now_ms;
     const bool may_slide = log->offset > log->limit_bytes && !find_old_replica(runs, log);
     while (log->first) {
-        struct ledger_segment segments[LOG_RECORD_SEGMENT_COUNT];
+        struct ledger_segment segments[GROUP_SEGMENT_COUNT];
         size_t count = 0;
-        for (struct log_chunk *chunk = log->first; chunk && count < LOG_RECORD_SEGMENT_COUNT;
+        for (struct log_chunk *chunk = log->first; chunk && count < GROUP_SEGMENT_COUNT;
              chunk = chunk->next) {
             struct ledger_segment *segment = &segments[count++];
             *segment = (struct ledger_segment){.run = log->run,
@@ -334,8 +368,9 @@ void log_flush(struct runs *runs, struct log *log)
                 slide_window(log, segment);
             segment->hash = log->last = ledger_segment_hash(segment);
         }
-        write_record(runs, log, segments, count);
-        answer_log_grew(runs->answers, segments, count);
+        write_records(runs, log, segments, count);
+        for (size_t i = 0; i < count; i++) // a follower may fall behind after any of them
+            answer_log_grew(runs->answers, &segments[i], 1);
         for (size_t i = 0; i < count; i++)
             drop_chunk(log, &log->first);
     }
@@ -353,7 +388,7 @@ static void write_note(struct runs *runs, struct log *log, const char *reason)
                                   .at_ms = runs->self->wall_ms,
                                   .data = bytes_of_text(reason)};
     note.hash = log->last = ledger_segment_hash(&note);
-    write_record(runs, log, &note, 1);
+    write_records(runs, log, &note, 1);
     answer_log_grew(runs->answers, &note, 1);
 }
 
@@ -411,6 +446,13 @@ static struct bytes skip_duplicate(struct log *log, const struct event_output *o
     return data;
 }
 
+// Returns true if the buffered chunks should wait for another one from the `size` bytes that follow them.
+static bool extends_group(const struct log *log, size_t size)
+{
+    return is_bulk(log) && log->waiting_count < GROUP_SEGMENT_COUNT && size >= LIMIT_LOG_SEGMENT_SIZE_MAX &&
+           log->offset + LIMIT_LOG_SEGMENT_SIZE_MAX <= log->limit_bytes;
+}
+
 void log_add(struct runs *runs, struct log *log, const struct event_output *output)
 {
     struct bytes data = output->data.size ? skip_duplicate(log, output) : (struct bytes){0};
@@ -423,7 +465,8 @@ void log_add(struct runs *runs, struct log *log, const struct event_output *outp
         log->waiting_bytes += size;
         data = bytes_of(data.data + size, data.size - size);
         chunk->stream_end = log->received[output->stream - 1] - data.size;
-        if (chunk->data.size == chunk_size_max(log) && !log_save_ms(runs, log)) {
+        if (chunk->data.size == chunk_size_max(log) && !log_save_ms(runs, log) &&
+            !extends_group(log, data.size)) {
             log_flush(runs, log); // flush early: the data occupies the pipe until it is durable
             log->flushed[output->stream - 1] -= data.size;
         }

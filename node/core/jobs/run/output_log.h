@@ -6,6 +6,9 @@
 // Output up to the limit is written as it arrives. The rest is paced, which bounds flash wear and traffic: it
 // waits in memory, and if the rate does not allow all of it, only the newest part is written.
 //
+// Bulk output is what a run with a larger limit prints in quantity, after LIMIT_OUTPUT_SIZE_DEFAULT. Its
+// records are full, eight of them share a signature, and stores keep them outside the database.
+//
 // Output stays in the run's pipes until it is durable (FRAME_SAVED), so a restarted network process neither
 // loses nor duplicates any. Paced output beyond LOG_PIPE_BYTES leaves the pipes at once so that the job does
 // not block; if this process dies, that part is noted as lost.

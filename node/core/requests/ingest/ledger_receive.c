@@ -34,6 +34,8 @@
 static bool verify(struct self *self, const struct envelope *envelope, const struct public_key *key,
                    struct record_id *ret_id)
 {
+    if (envelope->proof.size)
+        return !envelope_verify_next(envelope, &self->fleet, key, &self->verified.group, ret_id);
     if (verified_records_has(&self->verified, envelope->raw)) {
         *ret_id = envelope_id(envelope, &self->fleet, key);
         return true;
