@@ -228,6 +228,11 @@ static void finish_output(struct exec_nodes *nodes, struct exec_node *node)
 {
     struct control_reply reply;
     const bool has_size = node->task.ended_ms && run_status_of_reply(&node->task) != LEDGER_LOST;
+    // The follower may be pausing, but a new request would read everything again.
+    while (node->offset > LIMIT_OUTPUT_SIZE_DEFAULT && node->offset < node->task.output_bytes &&
+           node->follower.directory && !node->awaits_start &&
+           client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
+        add_chunk(nodes, node, &reply.is.log);
     close_follower(nodes, node);
     node->is_incomplete |= reason_find(node->reason.packed, REASON_OUTPUT_INCOMPLETE) != NULL;
     if (!node->task.has_run || (has_size && node->offset >= node->task.output_bytes))

@@ -217,6 +217,7 @@ struct answer {
     struct effect_query *deferred; // owned
     struct hash_index verified;
     struct hash topic;              // what the latest query has subscribed to, or zero
+    bool has_full_page;             // of output, since the last pause
     uint64_t rest_ms;               // in state WAITING: the earliest monotonic time of the next query
     struct answer_counter *counter; // owned; set if the request counts runs
     struct timeout timer;           // see answer_continue_at()

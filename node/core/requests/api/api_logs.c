@@ -16,6 +16,7 @@
 
 enum {
     ANSWER_LOGS_POLL_MS = 500,
+    ANSWER_LOGS_BULK_POLL_MS = 150, // while each poll finds more than a page
     // A run's result follows its end within seconds. This is how often a follower looks for it.
     ANSWER_LOGS_RESULT_POLLS = 10,
 };
@@ -136,12 +137,16 @@ static void query_result(struct api *api, struct answer *answer)
 void api_logs_later(const struct api *api, struct answer *answer)
 {
     answer->stage = ANSWER_POLLING;
-    answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LOGS_POLL_MS);
+    answer_continue_at(api->answers, answer,
+                       api->self->now_ms +
+                           (answer->has_full_page ? ANSWER_LOGS_BULK_POLL_MS : ANSWER_LOGS_POLL_MS));
+    answer->has_full_page = false;
 }
 
 static void page_done(struct api *api, struct answer *answer)
 {
     bool is_full = answer->output.count >= ANSWER_LOGS_PAGE;
+    answer->has_full_page |= is_full;
     answer_reply_page(api->answers, answer);
     if ((is_full || answer->follow) && answer->unread_bytes >= ANSWER_LOGS_UNREAD_MAX) {
         answer->stage = ANSWER_SENDING;
@@ -151,7 +156,7 @@ static void page_done(struct api *api, struct answer *answer)
         answer->stage = ANSWER_FOLLOWING;
     } else if (answer->follow && answer_is_live(answer, &answer->run)) {
         answer->result_polls = ANSWER_LOGS_RESULT_POLLS;
-        answer->rest_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
+        answer->rest_ms = api->self->now_ms + (answer->has_full_page ? 0 : ANSWER_LOGS_POLL_MS);
         answer->deadline_ms = UINT64_MAX;
         topics_await(api->answers, answer);
     } else if (answer->result_polls && !answer->has_result) {
