@@ -1,5 +1,7 @@
 #include "node/io/store/chunk_table.h"
 
+#include <string.h>
+
 #include "node/io/store/content_table.h"
 #include "node/io/store/pack_files.h"
 #include "node/ledger/cause_data.h"
@@ -7,6 +9,19 @@
 
 #define EXTENT(extent) SQL_NUMBER((extent).pack), SQL_NUMBER((extent).offset), SQL_NUMBER((extent).size)
 #define SELECT_COPY    "SELECT pack, start, size, data FROM chunk WHERE "
+
+static void on_change(void *context, int operation, const char *schema, const char *table, sqlite3_int64 row)
+{
+    struct database *database = context;
+    (void)schema, (void)row;
+    database->files.has_garbage |= operation == SQLITE_DELETE && strcmp(table, "chunk") == 0;
+}
+
+void chunk_table_use_packs(struct database *database, struct pack_files *packs)
+{
+    database->packs = packs;
+    sqlite3_update_hook(database->connection, on_change, database);
+}
 
 // Reads the chunk in the first row of a SELECT_COPY. If there is none, `out` stays empty.
 static int read_copy(struct database *database, const char *sql, const struct sql_value *values,

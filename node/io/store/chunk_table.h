@@ -14,6 +14,8 @@
 #include "node/io/store/result_set.h"
 #include "node/io/store/transaction.h"
 
+// Sets `database->packs`. From then on, deleting a row sets `files.has_garbage`, also by a trigger.
+void chunk_table_use_packs(struct database *database, struct pack_files *packs);
 // Moves the `value` of an EFFECT_WRITE_CHUNK to a pack, unless one has it already, and sets its `extent`.
 int chunk_table_place(struct database *database, struct effect_write *write) WARN_UNUSED;
 int chunk_table_write(struct database *database, const struct effect_write *write) WARN_UNUSED;

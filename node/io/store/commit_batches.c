@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/io/store/audit_table.h"
+#include "node/io/store/bulk_output.h"
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/erasure.h"
@@ -178,10 +179,11 @@ static int limit_wal(struct commit *commit)
 // A third of the space stays free, because deleting history first writes the changed pages to the WAL.
 static uint64_t usable_bytes(struct commit *commit)
 {
-    int64_t pages = 0;
-    if (database_number(commit->database, "PRAGMA page_count", NULL, &pages))
+    int64_t pages = 0, bulk_bytes = 0;
+    if (database_number(commit->database, "PRAGMA page_count", NULL, &pages) ||
+        database_number(commit->database, "SELECT " BULK_OUTPUT_SIZE, NULL, &bulk_bytes))
         return commit->budget.database_bytes;
-    const uint64_t size = (uint64_t)pages * DATABASE_PAGE_SIZE;
+    const uint64_t size = (uint64_t)(pages * DATABASE_PAGE_SIZE + bulk_bytes);
     const uint64_t space = size + disk_budget_free_bytes(commit->directory);
     const uint64_t usable = (space - MIN_OF(space, commit->budget.store_reserve_bytes)) / 3 * 2;
     const uint64_t least = MAX_OF(size, (uint64_t)DISK_BUDGET_DATABASE_MIN_BYTES);
@@ -282,6 +284,11 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     return outcome ? outcome : limit_wal(commit);
 }
 
+bool commit_is_packed(const struct effect_write *write)
+{
+    return write->kind == EFFECT_WRITE_CHUNK || bulk_output_tail_size(write->envelope);
+}
+
 // Moves the writes of one transaction to `part`, with any that must be atomic with them. A series that has
 // failed to fit into the whole space of the reserve is split nevertheless. It would hold up all writes for
 // good.
@@ -292,8 +299,8 @@ static void split_off(const struct commit *commit, struct request_list *writes, 
     for (size_t bytes = 0;
          writes->first && bytes < (writes->first->write.joins_previous ? atomic_bytes : size_bytes);) {
         struct request *request = request_pop(writes);
-        // The bytes of a chunk take no space in the transaction, but time in its sync.
-        bytes += request->size_bytes / (request->write.kind == EFFECT_WRITE_CHUNK ? 8 : 1);
+        // Bytes for a pack take no space in the transaction, but time in its sync.
+        bytes += request->size_bytes / (!request->is_refused && commit_is_packed(&request->write) ? 8 : 1);
         request_add(part, request);
     }
 }

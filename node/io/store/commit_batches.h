@@ -72,6 +72,7 @@ uint64_t commit_deadline_ms(const struct commit *commit);
 void commit_tick(struct commit *commit);
 // Performs one write of a batch, which must end with transaction_end and mirror_end.
 int commit_write(struct commit *commit, const struct effect_write *write) WARN_UNUSED;
+bool commit_is_packed(const struct effect_write *write); // true if most of its bytes go to a pack
 // Stops all further writes because of `outcome`. If that is STORE_CORRUPT, requests a repair.
 void commit_fail(struct commit *commit, int outcome);
 // Deletes old data (prune_sweep) if enough has been written since that was last done.

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/io/store/bulk_output.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/delivery_table.h"
 #include "node/io/store/row_writer.h"
@@ -322,8 +323,9 @@ static int drop_oldest_output(struct database *database, int64_t count_min, size
 {
     static const char largest[] =
         "SELECT " JOB_OF_SEGMENT
-        " AS job_name, COUNT(*), SUM(length(l.envelope)) AS bytes FROM segment s JOIN ledger l ON "
-        "l.row = s.ledger GROUP BY job_name ORDER BY bytes DESC";
+        " AS job_name, COUNT(*), SUM(length(l.envelope)) + TOTAL(c.size) AS bytes FROM segment s "
+        "JOIN ledger l ON l.row = s.ledger LEFT JOIN chunk c ON c.copy = -l.row AND s.position = 0 "
+        "GROUP BY job_name ORDER BY bytes DESC";
     static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
                                  " IS ?1 ORDER BY ledger, position LIMIT ?2";
     struct shares shares = {0};
@@ -441,12 +443,24 @@ static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *r
     return outcome;
 }
 
+// Measures what counts towards the size limit.
+static int stored_bytes(struct database *database, uint64_t *ret_bytes)
+{
+    uint64_t used = 0, unused = 0;
+    int64_t bulk_bytes = 0;
+    int outcome = used_bytes(database, &used, &unused);
+    if (!outcome)
+        outcome = database_number(database, "SELECT " BULK_OUTPUT_SIZE, NULL, &bulk_bytes);
+    *ret_bytes = used + (uint64_t)bulk_bytes;
+    return outcome;
+}
+
 // Deletes one batch of whatever fills the database. Leaves `*count` at 0 if nothing can be deleted.
 static int drop_largest(struct database *database, const struct prune_progress *progress, uint64_t used,
                         size_t *count)
 {
-    static const char output[] =
-        "SELECT SUM(length(envelope)) FROM ledger WHERE row IN (SELECT ledger FROM segment)";
+    static const char output[] = "SELECT SUM(length(envelope)) + " BULK_OUTPUT_SIZE
+                                 " FROM ledger WHERE row IN (SELECT ledger FROM segment)";
     static const char pinned[] = "SELECT 4 * (SELECT COUNT(*) FROM item i WHERE " IS_PINNED(
         "TRUE") ") > 3 * (SELECT COUNT(*) FROM item)";
     const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
@@ -494,8 +508,8 @@ static int enforce_size_limit(struct database *database, struct prune_progress *
                               uint64_t size_max_bytes, uint64_t *dropped)
 {
     static const char many_tasks[] = "SELECT 4 * SUM(" SCHEMA_IS_TRANSIENT ") > COUNT(*) FROM item";
-    uint64_t used = 0, unused = 0;
-    int outcome = used_bytes(database, &used, &unused);
+    uint64_t used = 0;
+    int outcome = stored_bytes(database, &used);
     uint64_t shared = 0;
     if (!outcome && used > size_max_bytes / 4 * 3)
         outcome = measure_shared(database, progress, &shared);
@@ -511,7 +525,7 @@ static int enforce_size_limit(struct database *database, struct prune_progress *
         size_t count = 0;
         outcome = drop_largest(database, progress, used, &count);
         if (!outcome)
-            outcome = used_bytes(database, &used, &unused);
+            outcome = stored_bytes(database, &used);
         used -= MIN_OF(used, shared);
         *dropped += count;
         progress->is_unfinished = !outcome && count && used > size_max_bytes / 4 * 3;

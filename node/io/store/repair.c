@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/io/store/audit_table.h"
+#include "node/io/store/pack_files.h"
 #include "node/io/store/row_writer.h"
 #include "node/io/store/salvage.h"
 #include "node/io/store/schema.h"
@@ -173,8 +174,10 @@ static int commit_other_repairs(const struct repair *repair)
 static int fill_copy(const struct repair *repair, struct salvage *salvage, enum rebuild_mode mode)
 {
     int outcome = database_configure(&salvage->to, DATABASE_NO_JOURNAL);
+    salvage->to.packs = &(struct pack_files){.directory = repair->directory, .fd = -1}; // only for reading
     if (!outcome)
         outcome = salvage_copy(salvage);
+    salvage->to.packs = NULL;
     if (!outcome && (mode != REBUILD_CONVERT || salvage->has_lost)) {
         outcome = database_begin(&salvage->to);
         outcome = database_end(&salvage->to,

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/io/store/bulk_output.h"
 #include "node/ledger/row_accessors.h"
 
 static int compare_references(const void *a, const void *b)
@@ -63,6 +64,8 @@ static int fetch(struct result_set *set, size_t at, struct decoded_record **ret_
     if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
+    if ((outcome = bulk_output_read(set->database, ledger, &envelope)))
+        return outcome;
     *ret_packet = ok ? decoded_record_new_part(&envelope, &id, first, last) : NULL;
     return *ret_packet ? 0 : STORE_CORRUPT;
 }

@@ -5,6 +5,7 @@
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/io/store/audit_table.h"
 #include "node/io/store/backlog_table.h"
+#include "node/io/store/bulk_output.h"
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/decoded_record.h"
@@ -278,12 +279,17 @@ int writer_index(struct database *database, const struct decoded_record *record,
 // Inserts a record that is not stored yet. Sets `*ret_ledger` to the new row.
 static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
-    int outcome = database_run(
-        database, "INSERT INTO ledger (id, kind, envelope) VALUES (?1, ?2, ?3)",
-        SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind), SQL_BYTES(record->envelope.raw)));
-    if (!outcome)
-        *ret_ledger = sqlite3_last_insert_rowid(database->connection);
-    return outcome;
+    const struct bytes raw = record->envelope.raw;
+    const size_t tail_size = database->packs ? bulk_output_tail_size(raw) : 0;
+    const struct bytes head = bytes_of(raw.data, raw.size - tail_size);
+    int outcome =
+        database_run(database, "INSERT INTO ledger (id, kind, envelope) VALUES (?1, ?2, ?3)",
+                     SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind), SQL_BYTES(head)));
+    if (outcome)
+        return outcome;
+    *ret_ledger = sqlite3_last_insert_rowid(database->connection);
+    return tail_size ? bulk_output_write(database, *ret_ledger, bytes_of(raw.data + head.size, tail_size))
+                     : 0;
 }
 
 static bool has_items(const struct decoded_record *record)

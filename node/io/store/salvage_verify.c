@@ -5,6 +5,7 @@
 #include "node/io/store/salvage.h"
 
 #include "crdt/node_directory.h"
+#include "node/io/store/bulk_output.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/row_writer.h"
@@ -110,6 +111,8 @@ static int verify_ledger(struct salvage *salvage, const struct signers *signers)
         struct hash id;
         const struct bytes stored = database_column_bytes(rows, 2);
         buffer_add(&envelope, stored.data, stored.size);
+        if ((outcome = bulk_output_read(&salvage->to, sqlite3_column_int64(rows, 0), &envelope)))
+            break;
         struct decoded_record *record =
             database_column_id(rows, 1, id.b, sizeof id.b) ? decoded_record_new(&envelope, &id) : NULL;
         if (!record || !matches_id(signers, record))
@@ -127,9 +130,11 @@ static int verify_ledger(struct salvage *salvage, const struct signers *signers)
 int salvage_verify(struct salvage *salvage)
 {
     // Anti-entropy refills only what is missing altogether, so no half of a record may remain.
-    static const char drop_halves[] = "DELETE FROM item WHERE ledger NOT IN (SELECT row FROM ledger);"
-                                      "DELETE FROM segment WHERE ledger NOT IN (SELECT row FROM ledger);"
-                                      "DELETE FROM cursor WHERE ledger NOT IN (SELECT row FROM ledger);";
+    static const char drop_halves[] =
+        "DELETE FROM item WHERE ledger NOT IN (SELECT row FROM ledger);"
+        "DELETE FROM segment WHERE ledger NOT IN (SELECT row FROM ledger);"
+        "DELETE FROM chunk WHERE copy < 0 AND -copy NOT IN (SELECT row FROM ledger);"
+        "DELETE FROM cursor WHERE ledger NOT IN (SELECT row FROM ledger);";
     static const int kinds[][2] = {{ENVELOPE_GENESIS, ENVELOPE_AUTHORITY}, // signers before what they sign
                                    {ENVELOPE_NODE, ENVELOPE_NODE},
                                    {ENVELOPE_INVITE, ENVELOPE_KEYS},

@@ -222,6 +222,9 @@ static const char *const STEPS[] = {
      "CREATE TRIGGER lists_gone AFTER DELETE ON item WHEN old.lists IS NOT NULL BEGIN"
      " UPDATE content_use SET executor = NULL WHERE job = old.job AND hash = old.lists"
      " AND NOT EXISTS (SELECT 1 FROM item WHERE lists = old.lists AND job = old.job); END;"),
+    // See bulk_output.h.
+    ("CREATE TRIGGER output_gone AFTER DELETE ON ledger WHEN old.kind = 69 BEGIN"
+     " DELETE FROM chunk WHERE copy = -old.row; END;"),
 };
 
 size_t schema_version(void)

@@ -24,7 +24,7 @@
 //     settled     the ranges of deliveries that have left that table
 //     delivery_id the ids by which senders name their recent requests, and the hashes of signed ones
 //     hold        how much of a job's history its waiting retries need
-//     chunk       pieces of payloads and files, with loose_pack
+//     chunk       pieces of payloads, files and bulk output, with loose_pack
 //     content     attached and collected files, with content_use and content_share
 //     audit       copies of the operators' records for `katydid history`, with audit_share and audit_gap
 //     meta        small key-value pairs

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "node/io/store/boot_generation.h"
+#include "node/io/store/chunk_table.h"
 #include "node/io/store/commit_batches.h"
 #include "node/io/store/query_lookup.h"
 #include "node/io/store/repair.h"
@@ -94,7 +95,7 @@ int store_open(const char *path, const struct store_options *options, struct sto
     store->database.files = (struct database_files){
         .budget_bytes = options->files_bytes ? options->files_bytes : commit->budget.files_bytes,
         .spared_bytes = 2 * commit->budget.store_reserve_bytes + commit->budget.wal_bytes};
-    store->database.packs = &commit->packs;
+    chunk_table_use_packs(&store->database, &commit->packs);
     store->database.audit_bytes = commit->budget.database_bytes / 16;
     *ret_store = store;
     return 0;
@@ -129,7 +130,8 @@ static int write_once(struct store *store, const struct effect_write *writes, si
     store->database.wall_ms = clock_wall_ms();
     for (size_t i = 0; i < count && !outcome; i++)
         outcome = commit_write(&store->commit, &writes[i]);
-    return mirror_end(&store->commit.mirror, &store->database, transaction_end(transaction, outcome, false));
+    outcome = transaction_end(transaction, outcome ? outcome : pack_sync(&store->commit.packs), false);
+    return mirror_end(&store->commit.mirror, &store->database, pack_end_batch(&store->commit.packs, outcome));
 }
 
 int store_write_now(struct store *store, const struct effect_write *writes, size_t count)
@@ -370,7 +372,7 @@ void store_flush(struct store *store)
 
 void store_write(struct store *store, const struct effect_write *write)
 {
-    if (write->kind == EFFECT_WRITE_CHUNK)
+    if (commit_is_packed(write))
         memory_expect_bulk();
     if (!write->can_wait)
         store->flush_ms = 0;

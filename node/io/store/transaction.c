@@ -1,5 +1,6 @@
 #include "node/io/store/transaction.h"
 
+#include "node/io/store/bulk_output.h"
 #include "node/io/store/redo_entry.h"
 #include "node/io/store/row_writer.h"
 #include "node/os/clock.h"
@@ -99,7 +100,8 @@ int transaction_write(struct transaction *transaction, const struct effect_write
     const unsigned before = count_changes(transaction);
     int outcome = writer_perform(transaction->database, write);
     if (!outcome && !transaction->must_commit && count_changes(transaction) != before)
-        transaction->must_commit = !redo_entry_encode(write, &transaction->batch) ||
+        transaction->must_commit = bulk_output_tail_size(write->envelope) ||
+                                   !redo_entry_encode(write, &transaction->batch) ||
                                    !redo_log_has_space(&transaction->log, transaction->batch.size);
     return outcome;
 }
