@@ -378,6 +378,7 @@ static void handle_stream(struct core *core, const struct event *event)
         peer_input_bytes(core, event->is.stream.stream, event->is.stream.data);
     } else if (event->kind == EVENT_STREAM_DRAINED) {
         links_drained(&core->net, event->is.stream.stream);
+        peer_input_serve(core); // before a backlog of records fills the link again
         replication_drained(&core->ledger);
     } else {
         port_check_on_closed(&core->net, event->is.stream.stream, event->is.stream.end);

@@ -11,6 +11,7 @@ import fleet
 import fleet_case
 import needs
 import network
+import suite
 
 BYTES_PER_S = 125_000
 
@@ -57,6 +58,14 @@ class SlowLinks(fleet_case.FleetCase):
             device.start()
         self.assertIn("2 ok", sent.result().stdout + sent.result().stderr)
         self.assertEqual(copy.read_bytes(), source.read_bytes())
+
+    @suite.nightly
+    def test_exec_waits_for_output_that_its_result_has_overtaken(self):
+        origin = self.fleet.first_node("origin")
+        self.slow_down(self.fleet.join("device", origin))
+        shown = origin.run("exec", *fleet.USER, "--node", "device", "--output-limit", "8M", "--shell",
+                           "head -c 3000000 /dev/urandom | base64 -w 0", timeout=600)
+        self.assertEqual(len(shown.stdout), 4_000_000)
 
     def slow_down(self, origin):
         tc = ["tc", "-n", self.fleet.network.name_of(origin.index)]

@@ -182,6 +182,7 @@ static void request_output(const struct exec_nodes *nodes, const struct exec_nod
                            struct client *client)
 {
     const struct print_text run = print_hex(&node->task.run, RUN_ID_SIZE);
+    client->no_timeout = true; // a page can take minutes on a slow link, and the agent has its own limits
     client_send(client, &(struct control_request){.kind = CONTROL_LOGS,
                                                   .job = nodes->job,
                                                   .run = run.text,

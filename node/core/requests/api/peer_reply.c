@@ -32,13 +32,16 @@ static void finish_peer(struct api *api, size_t at, bool has_failed)
 }
 
 // Returns true if the peer's reply is overdue, but probably on its way.
-static bool is_only_slow(const struct api *api, const struct answer_peer *peer)
+static bool is_only_slow(const struct api *api, const struct answer *answer, const struct answer_peer *peer)
 {
-    if (api->self->now_ms >= peer->sent_ms + QUERY_PATIENCE_MS || !fleet_is_counted(api->fleet, &peer->node))
+    const struct link *link = links_find_node(api->net, &peer->node);
+    uint64_t since_ms = peer->sent_ms;
+    if (link && answer->kind == CONTROL_LOGS) // the reply may queue behind output for the replicas
+        since_ms = MAX_OF(since_ms, MIN_OF(link->received_ms, peer->sent_ms + PEER_QUERY_LONG_MS));
+    if (api->self->now_ms >= since_ms + QUERY_PATIENCE_MS || !fleet_is_counted(api->fleet, &peer->node))
         return false;
     if (gossip_is_lossy(api->fleet->gossip))
         return true;
-    const struct link *link = links_find_node(api->net, &peer->node);
     return link && link->received_ms > peer->sent_ms;
 }
 
@@ -53,7 +56,7 @@ static bool has_timed_out(const struct api *api, const struct answer *answer, co
     const bool is_patient = answer->kind != CONTROL_WAIT && answer->kind != CONTROL_PREFLIGHT;
     const uint64_t probe_ms = profile_timeout_ms(fleet_pace(api->fleet, &peer->node));
     return now_ms >= peer->sent_ms + MAX_OF(probe_ms, (uint64_t)QUERY_TIMEOUT_MS) &&
-           !(is_patient && is_only_slow(api, peer));
+           !(is_patient && is_only_slow(api, answer, peer));
 }
 
 // Sends the query again if its link has closed or was replaced. Returns false if there is no point in
