@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/command.h"
 #include "node/cli/output/arena_text.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
