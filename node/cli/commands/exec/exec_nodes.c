@@ -18,6 +18,7 @@
 enum {
     FOLLOWER_COUNT_MAX = 24, // of the agent's 64 control connections
     FOLLOW_MS = 250,         // the output of a shorter command is read only at its end
+    NEXT_PAGE_MS = 200,      // how long to wait for more, once a single node has printed a lot
     REST_NODE_MS = 4,        // pause between two readings for each node, since each reads all tasks again
     REST_MANY_COUNT = 100,   // with fewer nodes, that pause shrinks in proportion
     REST_MS_MAX = 8000,
@@ -189,10 +190,10 @@ static void request_output(const struct exec_nodes *nodes, const struct exec_nod
                                                   .follow = client == &node->follower});
 }
 
-static bool has_input(const struct client *client)
+static bool has_input(const struct client *client, int wait_ms)
 {
     return client->input.size > client->decoded_size ||
-           poll(&(struct pollfd){.fd = client->socket, .events = POLLIN}, 1, 0) > 0;
+           poll(&(struct pollfd){.fd = client->socket, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
 // Reads the output that has arrived from a command in progress. The request ends at once while the command is
@@ -210,10 +211,13 @@ static void follow_output(struct exec_nodes *nodes, struct exec_node *node)
         }
         request_output(nodes, node, &node->follower);
     }
-    while (has_input(&node->follower) && client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
+    const int wait_ms = nodes->count == 1 && node->offset > LIMIT_OUTPUT_HEAD_SIZE ? NEXT_PAGE_MS : 0;
+    while (has_input(&node->follower, wait_ms) && client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
         add_chunk(nodes, node, &reply.is.log);
     if (!node->follower.is_ended)
         return;
+    if (wait_ms && !node->awaits_start)
+        nodes->read_ms = 0; // the result is there, so the next update needs no pause
     node->awaits_start = !node->awaits_start;
     if (!client_has_answer(&node->follower) || nodes->follower_count == FOLLOWER_COUNT_MAX)
         close_follower(nodes, node);
