@@ -32,12 +32,10 @@ enum {
     SLOW_MS = 10 * 1000, // after this, the nodes that have not finished are named
 };
 
-static volatile sig_atomic_t is_interrupted;
-
 static void on_signal(int number)
 {
     (void)number;
-    is_interrupted = true;
+    exec_nodes_is_interrupted = true;
 }
 
 static void handle_signals(const struct exec_nodes *nodes, void (*handler)(int))
@@ -158,7 +156,7 @@ static int cancel_all(struct session *session, struct exec_report *report)
     transient_run_cancel(session, report->nodes->job);
     RETURN_IF_ERROR(session_put(session));
     handle_signals(report->nodes, SIG_DFL);
-    is_interrupted = false;
+    exec_nodes_is_interrupted = false;
     report->awaits_offline = false;
     if (!ferror(stdout))
         print_notice("cancelling; press Ctrl-C again to stop waiting");
@@ -221,7 +219,7 @@ static int follow(struct session *session, struct exec_report *report, struct at
         RETURN_IF_ERROR(exec_nodes_update(
             nodes,
             (uint32_t)(wait_ms + MIN_OF(PROGRESS_NODE_MS * nodes->count, (size_t)PROGRESS_NODES_MS_MAX))));
-        if (is_interrupted)
+        if (exec_nodes_is_interrupted)
             RETURN_IF_ERROR(cancel_all(session, report));
         exec_report_progress(report);
     }

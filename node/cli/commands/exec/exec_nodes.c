@@ -24,6 +24,8 @@ enum {
     REST_MS_MAX = 8000,
 };
 
+_Atomic bool exec_nodes_is_interrupted;
+
 static void close_follower(struct exec_nodes *nodes, struct exec_node *node)
 {
     nodes->follower_count -= node->follower.directory != NULL;
@@ -212,7 +214,8 @@ static void follow_output(struct exec_nodes *nodes, struct exec_node *node)
         request_output(nodes, node, &node->follower);
     }
     const int wait_ms = nodes->count == 1 && node->offset > LIMIT_OUTPUT_HEAD_SIZE ? NEXT_PAGE_MS : 0;
-    while (has_input(&node->follower, wait_ms) && client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
+    while (!exec_nodes_is_interrupted && has_input(&node->follower, wait_ms) &&
+           client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
         add_chunk(nodes, node, &reply.is.log);
     if (!node->follower.is_ended)
         return;

@@ -82,4 +82,6 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
 int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms) WARN_UNUSED;
 size_t exec_nodes_count(const struct exec_nodes *nodes, enum exec_state state);
 
+extern _Atomic bool exec_nodes_is_interrupted; // set by a signal handler; ends the reading of endless output
+
 #endif
