@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/client/stream_pipeline.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/idle_memory.h"
@@ -260,7 +261,10 @@ static bool add_sealed(void *context, struct bytes data)
 static struct content_ref build(struct upload *upload, content_stream_producer *produce, void *context)
 {
     upload->builder = (struct content_builder){.on_chunk = on_chunk, .context = upload};
-    if (!produce(context, upload->stream.seal.count ? add_sealed : add, upload) && !upload->outcome)
+    const bool is_whole = upload->stream.seal.count
+                              ? stream_pipeline_run(produce, context, add_sealed, upload)
+                              : produce(context, add, upload);
+    if (!is_whole && !upload->outcome)
         upload->outcome = CONTENT_STREAM_STOPPED;
     while (!upload->outcome && upload->block.size)
         seal_block(upload);

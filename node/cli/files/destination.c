@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "node/cli/client/stream_pipeline.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
@@ -63,7 +64,7 @@ static void fill_confined(void *context)
     if (error)
         snprintf(place->target.error, ARCHIVE_ERROR_SIZE, "Landlock has failed: %s", strerror(-error));
     else
-        place->produce(place->context, archive_unpack, &place->target);
+        stream_pipeline_run(place->produce, place->context, archive_unpack, &place->target);
 }
 
 // Unpacks an archive in a thread of its own, because a confinement cannot be left. Linux gives signals to the
