@@ -401,7 +401,8 @@ static bool reconnect(struct client *client)
     if (client->socket >= 0)
         close(client->socket);
     client->socket = -1;
-    const int error = connect_control(client->directory, &client->socket);
+    const int error = client->connect ? client->connect(&client->socket)
+                                      : connect_control(client->directory, &client->socket);
     if (error == -ENOTCONN)
         return fail_request(client, "the ssh connection was lost, and cannot be opened again");
     if (error)

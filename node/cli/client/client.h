@@ -35,11 +35,12 @@ struct client {
     const char *awaited;    // what the "waiting for ..." notice names, or NULL to name the agent
     client_wait *wait;      // optional callback that waits for a reply instead of the built-in wait
     void *wait_context;
-    struct buffer input;   // owned
-    size_t decoded_size;   // number of bytes of `input` that are already decoded
-    struct arena arena;    // memory of the reply that was returned last
-    struct arena kept;     // memory of the reply saved by client_keep()
-    struct buffer request; // encoded request; resent if the agent restarts before it replies
+    int (*connect)(int *ret_socket); // optional; replaces connecting to `directory`; returns 0 or -errno
+    struct buffer input;             // owned
+    size_t decoded_size;             // number of bytes of `input` that are already decoded
+    struct arena arena;              // memory of the reply that was returned last
+    struct arena kept;               // memory of the reply saved by client_keep()
+    struct buffer request;           // encoded request; resent if the agent restarts before it replies
     size_t reply_count;
     unsigned reconnect_count; // reconnects since the request was sent
     bool is_ended;            // true once the final reply has arrived or the request has failed

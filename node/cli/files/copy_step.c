@@ -12,6 +12,7 @@
 #include "node/cli/files/destination.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
+#include "node/os/held_ports.h"
 #include "node/runner/exec/environment.h"
 #include "node/runner/exec/files_helper.h"
 #include "proto/base/text.h"
@@ -58,12 +59,13 @@ int copy_step_read_owner(const char *text, struct install_options *options)
     return COMMAND_DONE;
 }
 
-// Waits as long as the run may last. Only the runner could make a new connection.
-static bool await_reply(void *context, int socket)
+// Takes the next connection from the runner. A download tries this eight times.
+static int take_connection(int *ret_socket)
 {
-    struct pollfd ready = {.fd = socket, .events = POLLIN};
-    (void)context;
-    return socket >= 0 && poll(&ready, 1, -1) > 0 && ready.revents == POLLIN;
+    (void)poll(&(struct pollfd){.fd = SPAWN_VALUES_FD, .events = POLLIN}, 1, CLIENT_TIMEOUT_MS / 4);
+    const struct held_ports sent = held_ports_receive(SPAWN_VALUES_FD);
+    *ret_socket = sent.count ? sent.sockets[0] : -1;
+    return sent.count ? 0 : -ETIMEDOUT;
 }
 
 // The unsealed files of a command line of 1.1.0 are staged in `folder`, like any that are attached.
@@ -73,7 +75,8 @@ static int install(struct destination *destination, const char *folder)
     if (read(STDIN_FILENO, &sealed, sizeof sealed) != sizeof sealed)
         return destination_install(destination, NULL, folder);
     CLEANUP(client_close)
-    struct client client = {.directory = base_copy_text(""), .socket = SPAWN_VALUES_FD, .wait = await_reply};
+    struct client client = {.directory = base_copy_text(""), .no_timeout = true, .connect = take_connection};
+    (void)take_connection(&client.socket);
     sealed.job[sizeof sealed.job - 1] = '\0';
     const struct content_stream stream = {.client = &client,
                                           .job = sealed.job,

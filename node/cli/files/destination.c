@@ -183,7 +183,7 @@ int destination_install(struct destination *destination, const struct content_st
     struct download download = {.stream = *stream};
     place_fill(&place, produce_download, &download);
     if (download.outcome == CONTROL_CONTENT_INTERRUPTED)
-        return place_finish(&place, "the agent restarted during the copy; repeat the `katydid cp`");
+        return place_finish(&place, "the agent stopped during the copy; repeat the `katydid cp`");
     const bool is_read = !download.outcome || download.outcome == CONTENT_STREAM_STOPPED;
     return place_finish(&place, is_read ? "" : content_stream_explain(stream->client, download.outcome));
 }

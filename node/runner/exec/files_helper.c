@@ -11,6 +11,7 @@
 
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/held_ports.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 
 enum { TICK_MS_MAX = 15 * 1000 }; // a longer gap is a suspension of the whole machine
@@ -41,7 +42,8 @@ void files_task_deinit(struct files_task *task)
     buffer_deinit(&task->grants);
 }
 
-int files_connect(struct child *network, struct bytes grants)
+// Returns a socket to the network process that has these grants, or -1 with errno set.
+static int files_connect(struct child *network, struct bytes grants)
 {
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
@@ -50,6 +52,15 @@ int files_connect(struct child *network, struct bytes grants)
         child_send_pipes(network, &(struct frame){.kind = FRAME_FILES_CLIENT, .data = grants}, ends[0], -1);
     close(ends[0]);
     return ends[1];
+}
+
+void files_supply_tick(struct files_supply *supply, struct child *network)
+{
+    if (!supply->socket || network->state != CHILD_UP || supply->network_starts == network->starts)
+        return;
+    CLEANUP(file_close_fd) int agent = files_connect(network, bytes_of(&supply->grant, HASH_SIZE));
+    if (agent >= 0 && held_ports_send(&(struct held_ports){{agent}, 1}, supply->socket) == 0)
+        supply->network_starts = network->starts;
 }
 
 void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,

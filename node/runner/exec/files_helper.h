@@ -44,12 +44,19 @@ struct files_report { // the job's user can forge it, and so deceive only that u
 };
 
 // Attached files that are sealed are only fetched, and their tree stays empty. The command, which is the step
-// of `cp`, reads them from the store: it gets this as its input, and a socket to the network process as
+// of `cp`, reads them from the store: it gets this as its input, and the other end of a files_supply as
 // SPAWN_VALUES_FD.
 struct files_sealed {
     char job[NAME_JOB_SIZE];
     struct content_ref content;
     struct hash key;
+};
+
+// Sends that command a connection to each new network process, to be read with held_ports_receive().
+struct files_supply {
+    int socket; // owned, or 0
+    struct hash grant;
+    uint64_t network_starts; // of the process that the last connection led to
 };
 
 struct files_task {
@@ -76,8 +83,7 @@ void files_task_add(struct files_task *task, const char *word);
 void files_task_grant(struct files_task *task, const char *job, const struct content_ref *content);
 void files_task_deinit(struct files_task *task);
 
-// Returns a socket to the network process that has these grants, or -1 with errno set.
-int files_connect(struct child *network, struct bytes grants) WARN_UNUSED;
+void files_supply_tick(struct files_supply *supply, struct child *network); // call once a second
 // Does nothing if descriptors are short, so the caller must try again.
 void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,
                         const struct account *user, const struct files_task *task);

@@ -101,6 +101,7 @@ struct processes_run {
     bool has_output_patterns; // the network process decides whether the command has succeeded
     bool keeps_background;    // the job has `background: keep`
     enum processes_kind kind;
+    struct files_supply supply;
     struct processes_files files;
     // Private to supervised_processes.c and processes_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists

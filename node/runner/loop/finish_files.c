@@ -99,4 +99,6 @@ void finish_files_tick(struct runner *runner)
     for (size_t i = 0; i < runner->processes.count; i++)
         if (processes_is_finishing(runner->processes.items[i]))
             advance(runner, runner->processes.items[i]);
+        else
+            files_supply_tick(&runner->processes.items[i]->supply, &runner->child);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "node/ledger/service_digest.h"
@@ -215,10 +216,15 @@ static bool open_values_file(struct processes_run *run)
 
 static bool connect_to_store(struct runner *runner, const struct check *check, struct processes_run *run)
 {
-    const struct hash grant = frame_grant(check->occurrence.job, &check->definition.files.attached);
-    const int agent = files_connect(runner->staged.launcher.network, bytes_of(&grant, sizeof grant));
-    run->values_file = MAX_OF(agent, 0);
-    return agent >= 0;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return false;
+    (void)shutdown(ends[0], SHUT_RD);
+    run->supply = (struct files_supply){
+        .socket = ends[0], .grant = frame_grant(check->occurrence.job, &check->definition.files.attached)};
+    run->values_file = ends[1];
+    files_supply_tick(&run->supply, &runner->child);
+    return true;
 }
 
 static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)

@@ -176,6 +176,10 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     WIRE_BYTES(wire, run->frame.record.b);
     if (wire->out || wire->reader.rest.size)
         files(wire, &run->files);
+    if (wire->out || wire->reader.rest.size) {
+        WIRE_NUMBER(wire, run->supply.socket, 4);
+        WIRE_BYTES(wire, run->supply.grant.b);
+    }
     return true;
 }
 
@@ -487,7 +491,7 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
     }
     for (size_t i = 0; i < state->processes->count; i++) {
         const struct processes_run *run = state->processes->items[i];
-        const int ends[] = {run->output, run->errors, run->values_file};
+        const int ends[] = {run->output, run->errors, run->values_file, run->supply.socket};
         keep_open(ends, COUNT_OF(ends), is_kept);
         keep_child(run->child, is_kept);
     }

@@ -8,6 +8,7 @@ import shutil
 import signal
 import struct
 import subprocess
+import time
 
 import fleet
 import fleet_case
@@ -55,6 +56,24 @@ class Copy(Scratch):
         answer = self.a.ask("cp", *fleet.USER, *self.operands, *options)
         self.assertEqual(answer["dry_run"], "--dry-run" in options)
         return {item["path"]: item["change"] for item in answer["nodes"][0]["changes"]["items"]}
+
+    def copy_across(self, restart):
+        """Returns whether the step could be stopped while it was writing."""
+        write(self.source, {"f": os.urandom(16 * 2 ** 20)})
+        with subprocess.Popen(self.a.command("cp", *fleet.USER, f"{self.source}/.", f"a:{self.to}"), env=self.fleet.environment) as copy:
+            while copy.poll() is None and not any(self.to.glob(".katydid-part-*")):
+                time.sleep(0.002)
+            steps = [pid for pid in processes.descendants_of(self.a.runner) if "put" in processes.command_of(pid)]
+            for step in steps:
+                processes.send(step, signal.SIGSTOP)
+                restart()
+                processes.send(step, signal.SIGCONT)
+        self.assertEqual((copy.returncode, read(self.to) == read(self.source)), (0, True))
+        return steps
+
+    def test_a_copy_goes_on_through_a_restart(self):
+        for restart in self.a.kill_network_process, lambda: self.a.run("restart"):
+            fleet.wait_until(lambda: self.copy_across(restart), 120, "a restart meets a copy")
 
     def test_only_differences_are_written_and_named(self):
         files = {"d/same": b"same", "empty": b"", "large": os.urandom(300000), "short": b"12"}
