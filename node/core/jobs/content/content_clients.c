@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/content/file_keeper.h"
+#include "node/core/jobs/content/direct_copy.h"
 #include "node/core/jobs/content/swarm.h"
 #include "node/core/jobs/job/jobs.h"
 #include "proto/base/sorted_array.h"
@@ -319,12 +319,13 @@ static void begin(struct contents *contents, struct content_session *session,
         session->id = content_load(contents, &wanted, on_result, contents);
     } else {
         session->state = SESSION_FETCHING;
-        session->id =
-            swarm_fetch(contents, &wanted,
-                        request->action == CONTROL_CONTENT_FETCH || keeper_is_direct(contents, request->job)
-                            ? SWARM_TO_SELF
-                            : SWARM_TO_ALL_REPLICAS,
-                        on_result, contents);
+        session->id = swarm_fetch(
+            contents, &wanted,
+            request->action == CONTROL_CONTENT_FETCH ||
+                    copy_is_direct(contents->jobs, jobs_find_present(contents->jobs, request->job))
+                ? SWARM_TO_SELF
+                : SWARM_TO_ALL_REPLICAS,
+            on_result, contents);
         plan_report(contents, session);
     }
 }

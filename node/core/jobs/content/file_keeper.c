@@ -7,8 +7,8 @@
 #include "crdt/directory_node.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/content/chunk_lookup.h"
 #include "node/core/jobs/content/data_problems.h"
+#include "node/core/jobs/content/direct_copy.h"
 #include "node/core/jobs/content/swarm.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/rollout_batches.h"
@@ -21,7 +21,6 @@ enum {
     SLOW_MS = 5000,            // an older fetch makes way for other jobs, up to three times that count
     QUERY_COUNT = BOUND(16, 1),
     NEW_WORK_MS = 10 * 60 * 1000,
-    DIRECT_MS = 2 * 60 * 1000, // a request that is valid for longer has --within
 };
 
 static const struct backoff RETRY = {5000, 300000};
@@ -93,33 +92,13 @@ static bool has_ended(const struct jobs *jobs, const struct job *job, const stru
     return files->task_count >= count || has_expired;
 }
 
-// In a large fleet, only the replicas are sure to be asked for content.
-static bool is_direct(const struct jobs *jobs, const struct job *job)
-{
-    const struct definition *definition =
-        job && transient_is_job(job->name) ? jobs_definition(jobs, job) : NULL;
-    if (!definition || !definition_seals_files(definition) ||
-        jobs->self->directory.peers.count > CHUNK_ASKED_COUNT_MAX / 2)
-        return false;
-    const struct table_run_request *row =
-        table_next_request_of(&jobs->self->table, job->name, RUN_REQUEST_RUN, NULL);
-    const struct directory_node *node = jobs_next_node(jobs, job, NULL);
-    return node && !jobs_next_node(jobs, job, node) && !fleet_is_offline(jobs->fleet, &node->id) &&
-           (!row || row->body.not_after_ms - stamp_wall_ms(row->body.stamp) <= DIRECT_MS);
-}
-
-bool keeper_is_direct(const struct contents *contents, const char *job)
-{
-    return is_direct(contents->jobs, jobs_find_present(contents->jobs, job));
-}
-
 static enum need need_of_transient(struct jobs *jobs, const struct job *job, const struct effect_files *files)
 {
     const struct self *self = jobs->self;
     const struct table_run_request *row = jobs_find_uncancelled(jobs, job);
     const bool is_new = self->wall_ms < stamp_wall_ms(job->spec.signed_since) + NEW_WORK_MS;
     const bool is_open = row ? !has_ended(jobs, job, &row->body, files) : job->has_open_fanout;
-    if (is_open && (is_direct(jobs, job) ? files->is_complete : owner_is_replica(jobs, job)))
+    if (is_open && (copy_is_direct(jobs, job) ? files->is_complete : owner_is_replica(jobs, job)))
         return NEED_PIN;
     if (jobs_definition(jobs, job)->is_upgrade) // its command downloads only this node's binary
         return NEED_NONE;
@@ -277,7 +256,7 @@ static void keep_collected(struct contents *contents, struct kept_job *kept, con
     const struct job *job = jobs_find_present(contents->jobs, kept->name);
     const struct keeper_fetch fetch = {.kept = kept, .lane = &kept->collected};
     if (!job || fleet_is_worker(contents->jobs->fleet, &contents->self->id) ||
-        !owner_is_replica(contents->jobs, job) || is_direct(contents->jobs, job)) {
+        !owner_is_replica(contents->jobs, job) || copy_is_direct(contents->jobs, job)) {
         reset(contents, fetch.lane);
         return;
     }

@@ -21,8 +21,4 @@ void keeper_add(struct contents *contents, struct bytes job);
 void keeper_review(struct contents *contents, const char *job); // call when any job may have changed
 void keeper_deinit(struct contents *contents);
 
-// Returns true for a `cp` to or from one online node, which does not wait for offline ones. Replicas skip its
-// files.
-bool keeper_is_direct(const struct contents *contents, const char *job);
-
 #endif
