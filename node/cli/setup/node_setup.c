@@ -97,7 +97,7 @@ static int make_store(const struct agent_dir *dir, const struct node_setup_recor
         return -ENAMETOOLONG;
     unlinkat(dir->runner, STORE_FILE, 0); // remove any database left by an earlier attempt
     unlinkat(dir->runner, STORE_MIRROR_FILE, 0);
-    int outcome = store_open(path, &(struct store_options){0}, &store);
+    int outcome = store_open(path, &(struct store_options){.is_movable = true}, &store);
     if (!outcome)
         outcome = store_write_now(store, records->writes, records->count);
     store_close(store);

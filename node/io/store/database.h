@@ -30,6 +30,7 @@ struct database {
     struct digests digests;
     struct quota quota;
     struct pack_files *packs;  // borrowed; may be NULL (chunk_table.h)
+    bool is_movable;           // output stays out of the packs, because the file will be moved alone
     struct database_files {    // see content_table.h
         uint64_t budget_bytes; // 0 for no limit
         uint64_t spared_bytes; // of the disk, which files never take

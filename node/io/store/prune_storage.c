@@ -318,14 +318,16 @@ static int find_largest(struct database *database, const char *sql, struct share
 }
 
 // Deletes the oldest output of the jobs with the most output, so that a verbose job does not displace quiet
-// ones. Deletes an eighth at a time, because finding those jobs scans all segments.
+// ones. Deletes an eighth at a time, because finding those jobs scans all segments. All one-off commands with
+// over 1 MiB count as one job, so that the newest, which may still have a reader, goes last.
 static int drop_oldest_output(struct database *database, int64_t count_min, size_t *ret_count)
 {
     static const char largest[] =
-        "SELECT " JOB_OF_SEGMENT
-        " AS job_name, COUNT(*), SUM(length(l.envelope)) + TOTAL(c.size) AS bytes FROM segment s "
+        "WITH share (job, count, bytes, newest, is_bulk) AS (SELECT " JOB_OF_SEGMENT
+        ", COUNT(*), SUM(length(l.envelope)) + TOTAL(c.size), MAX(l.row), COUNT(c.size) FROM segment s "
         "JOIN ledger l ON l.row = s.ledger LEFT JOIN chunk c ON c.copy = -l.row AND s.position = 0 "
-        "GROUP BY job_name ORDER BY bytes DESC";
+        "GROUP BY 1) SELECT job, count, SUM(bytes), MIN(newest) FROM share "
+        "GROUP BY iif(is_bulk AND " SCHEMA_IS_TRANSIENT ", '', job) ORDER BY 3 DESC";
     static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
                                  " IS ?1 ORDER BY ledger, position LIMIT ?2";
     struct shares shares = {0};

@@ -280,7 +280,7 @@ int writer_index(struct database *database, const struct decoded_record *record,
 static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
     const struct bytes raw = record->envelope.raw;
-    const size_t tail_size = database->packs ? bulk_output_tail_size(raw) : 0;
+    const size_t tail_size = database->packs && !database->is_movable ? bulk_output_tail_size(raw) : 0;
     const struct bytes head = bytes_of(raw.data, raw.size - tail_size);
     int outcome =
         database_run(database, "INSERT INTO ledger (id, kind, envelope) VALUES (?1, ?2, ?3)",

@@ -96,6 +96,7 @@ int store_open(const char *path, const struct store_options *options, struct sto
         .budget_bytes = options->files_bytes ? options->files_bytes : commit->budget.files_bytes,
         .spared_bytes = 2 * commit->budget.store_reserve_bytes + commit->budget.wal_bytes};
     chunk_table_use_packs(&store->database, &commit->packs);
+    store->database.is_movable = options->is_movable;
     store->database.audit_bytes = commit->budget.database_bytes / 16;
     *ret_store = store;
     return 0;

@@ -42,6 +42,7 @@ struct store_options {
     // shares
     struct bytes identity;
     int64_t repaired_ms; // Unix time at which other files of the node were repaired, or 0
+    bool is_movable;     // see struct database
 };
 
 enum {

@@ -68,6 +68,26 @@ class BulkOutput(fleet_case.FleetCase):
         self.await_output(node)
         fleet.wait_until(lambda: 0 < packed_bytes(node) < 14 * MIB, 30, "old output has left the disk")
 
+    def test_old_commands_make_way_for_a_new_one(self):
+        node = self.fleet.node("one")
+        node.init()
+        node.start("--store-size", "12M")
+        for _ in range(7):
+            self.assertTrue(node.run("exec", *fleet.USER, "--output-limit", "64M", "--", "cat", self.path).stdout == self.text)
+            self.assertTrue(node.run("logs", node.runs()[0]["job"], "--stdout").stdout == self.text)
+
+    def test_a_backup_restores_it(self):
+        old, new, backup = self.fleet.first_node(), self.fleet.node("new"), self.fleet.path("backup")
+        self.add_job(old, f"cat {self.path}")
+        old.run("run", "dump", "--wait")
+        phrase = "a long enough passphrase"
+        old.run("backup", "--history", backup, passphrase=phrase)
+        old.stop()
+        new.environment["KATYDID_KEYS"] = self.fleet.path("new-keys")
+        new.run("init", "--name", "new", "--from", backup, passphrase=phrase)
+        new.start()
+        self.assertTrue(new.run("logs", "dump", "--stdout", status=None).stdout == self.text)
+
     @suite.slow
     def test_an_old_peer_reads_it(self):
         new = self.fleet.node("new")
