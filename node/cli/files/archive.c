@@ -198,9 +198,8 @@ static bool expand(struct packer *packer, const char *pattern, const char *wildc
     CLEANUP(items_deinit) struct items contents = {0};
     struct stat status;
     if (!safe_path_open(&path, literal))
-        return errno == EPERM
-                   ? omit(packer, pattern, path.error)
-                   : !*wildcard || errno == ENOENT || errno == ENOTDIR || refuse(packer, pattern, path.error);
+        return (errno != EPERM && (!*wildcard || errno == ENOENT || errno == ENOTDIR)) ||
+               omit(packer, pattern, path.error);
     if (!*wildcard) {
         if (fstatat(path.folder, path.name, &status, AT_SYMLINK_NOFOLLOW) == 0)
             add_item(items, pattern);
@@ -210,8 +209,11 @@ static bool expand(struct packer *packer, const char *pattern, const char *wildc
     // At the end, "**" is a star, because a folder is stored with its contents.
     AUTO_FREE char *deeper =
         strcmp(glob, "**") == 0 && rest[strspn(rest, "/")] ? print_new("/%s", start) : NULL;
-    bool is_listed = add_contents_of(packer, literal, NULL, &contents) &&
-                     (!deeper || expand_below(packer, literal, rest, items));
+    if (!add_contents_of(packer, literal, NULL, &contents)) {
+        packer->source->omitted_count++;
+        return packer->source->may_omit;
+    }
+    bool is_listed = !deeper || expand_below(packer, literal, rest, items);
     for (size_t i = 0; is_listed && i < contents.count; i++) {
         const struct item *item = &contents.at[i];
         if (fnmatch(glob, item->name, FNM_PERIOD) == 0 && (!deeper || item->type == DT_DIR))
@@ -371,7 +373,7 @@ static bool put_link(struct packer *packer, const struct item *item, int parent,
     if (leaves && packer->source->is_globs)
         return omit(packer, item->path, LINK_LEAVES);
     packer->source->needs_trees |= leaves;
-    return put_header(packer, TYPE_LINK, 0, bytes_of_text(item->name), strlen(target)) &&
+    return put_header(packer, TYPE_LINK, leaves, bytes_of_text(item->name), strlen(target)) &&
            packer->consume(packer->sink, bytes_of_text(target));
 }
 

@@ -13,7 +13,7 @@
 // up to that length, none of them empty.
 //
 // A link is inner if its target is relative, has ".." only at its start, and stays in the tree, so that no
-// chain of such links leads out. Other links and sparse files need FEATURES_TREES.
+// chain of such links leads out. Other links have mode 1, and like sparse files need FEATURES_TREES.
 #ifndef NODE_CLI_FILES_ARCHIVE_H
 #define NODE_CLI_FILES_ARCHIVE_H
 

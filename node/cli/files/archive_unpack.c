@@ -26,7 +26,7 @@ struct archive_unpacker {
     uint64_t left_bytes; // of the state's field
     struct buffer field; // except for contents
     uint8_t type;
-    mode_t mode, umask;
+    mode_t mode;
     uint64_t size_bytes;
     uint64_t sparse_bytes;    // of a sparse file, after the current extent
     int fd;                   // with ARCHIVE_CREATE, the file that is written, or -1
@@ -184,7 +184,7 @@ static bool open_file(struct archive_target *target, const struct level *level)
                                            .name = level->name,
                                            .path = path_of(unpacker),
                                            .source_mode = unpacker->mode,
-                                           .umask = unpacker->umask,
+
                                            .size_bytes = unpacker->size_bytes};
     return inspect_old(target, level, &unpacker->file.old) && check(target, install_open(&unpacker->file));
 }
@@ -232,13 +232,21 @@ static bool has_link(const struct level *level, const char *text)
     return readlinkat(level->fd, level->name, old, sizeof old - 1) > 0 && strcmp(old, text) == 0;
 }
 
+// Anyone who could write to the sender's folder may have chosen where a link leads.
+static bool create_link(struct archive_target *target, int folder, const char *name, const char *text)
+{
+    const bool leaves = target->unpacker->mode || !stays_within(text, target->unpacker->depth);
+    return check(target, symlinkat(text, folder, name) == 0 ? 0 : -errno) &&
+           (!leaves || check(target, safe_path_distrust_link(folder, name)));
+}
+
 static bool make_link(struct archive_target *target, const struct level *level, const char *text)
 {
     struct rename_batch *batch = target->unpacker->batch;
     const char *path = path_of(target->unpacker), *temporary;
     struct stat old = {0};
     if (target->policy == ARCHIVE_CREATE)
-        return symlinkat(text, level->fd, level->name) == 0 || fail(target, strerror(errno));
+        return create_link(target, level->fd, level->name, text);
     if (!inspect_old(target, level, &old))
         return false;
     enum copy_change change = old.st_mode ? COPY_UPDATED : COPY_CREATED;
@@ -252,7 +260,7 @@ static bool make_link(struct archive_target *target, const struct level *level, 
         return fail(target, DIFFERS);
     if (!check(target, rename_batch_add(batch, level->fd, path, change, &temporary)))
         return false;
-    if (check(target, symlinkat(text, level->fd, temporary) == 0 ? 0 : -errno) &&
+    if (create_link(target, level->fd, temporary, text) &&
         check(target, install_set_owner(&target->options, level->fd, temporary)) &&
         check(target, rename_batch_sync(batch, level->fd)))
         return commit_if_full(target);
@@ -427,9 +435,9 @@ static bool on_field(struct archive_target *target)
 static struct archive_unpacker *get_unpacker(struct archive_target *target)
 {
     if (!target->unpacker) {
-        *ON_DEMAND(target->unpacker) = (struct archive_unpacker){
-            .left_bytes = 1, .umask = umask(077), .fd = -1, .levels[0].fd = target->directory};
-        umask(target->unpacker->umask);
+        *ON_DEMAND(target->unpacker) =
+            (struct archive_unpacker){.left_bytes = 1, .fd = -1, .levels[0].fd = target->directory};
+
         target->unpacker->batch = target->batch ? target->batch : &target->unpacker->own_batch;
         target->unpacker->batch->must_be_new = target->policy == ARCHIVE_KEEP;
         sweep(target, target->directory);

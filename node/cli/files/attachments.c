@@ -117,6 +117,7 @@ int attachments_hash(struct job_schema_job *job, struct arena *arena)
     if (manifest.state == MANIFEST_COMPLETE)
         job->manifest =
             bytes_of(arena_keep(arena, manifest.entries.data, manifest.entries.size), manifest.entries.size);
+    files->needs_trees |= files->exclude_count > 0; // an edit by 1.1 would drop them
     note_packed(files, &listing.source);
     return report(outcome, files, &listing.source, NULL);
 }

@@ -71,7 +71,10 @@ static int set_permissions(const struct file_install *file)
 {
     const int fd = file->new_fd;
     const bool inherits = file->old_fd >= 0;
-    mode_t mode = inherits ? file->old.st_mode & 0777 : file->source_mode & ~file->umask;
+    struct stat created; // with the umask, or the folder's default ACL
+    if (fstat(fd, &created) != 0)
+        return -errno;
+    mode_t mode = inherits ? file->old.st_mode & 0777 : file->source_mode & created.st_mode;
     if (inherits && fchown(fd, file->old.st_uid, file->old.st_gid) != 0 &&
         fchown(fd, (uid_t)-1, file->old.st_gid) != 0 && !file->options->has_group)
         mode &= ~(mode_t)S_IRWXG | mode << 3; // the new group gains no rights
@@ -140,7 +143,8 @@ static int start_writing(struct file_install *file, enum copy_change change)
         return settle(file, change);
     RETURN_IF_ERROR(rename_batch_add(file->batch, file->folder, file->path, change, &temporary));
     file->state = INSTALL_WRITING;
-    file->new_fd = openat(file->folder, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    const mode_t mode = file->old_fd < 0 ? choose_mode(file, file->source_mode) : 0;
+    file->new_fd = openat(file->folder, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode | 0600);
     if (file->new_fd < 0)
         return -errno;
     if (file->batch->keeps_order)
@@ -186,16 +190,14 @@ int install_skip(struct file_install *file, uint64_t size_bytes)
     return 0;
 }
 
-// Marks an equal file, or an older request would replace it. Returns false if that needs a new file, because
-// the old one is another user's or has been replaced during the comparison.
+// Marks an equal file, or an older request would replace it. That of another user stays as it is. Returns
+// false if the file has been replaced during the comparison.
 static bool mark_old(const struct file_install *file)
 {
     struct stat now;
     const mode_t mode = file->old.st_mode & 07777;
     const int error = request_order_mark(file->old_fd);
-    if (error == -EACCES || error == -EBADF) { // read-only, or opened with O_PATH
-        if (fchmod(file->old_fd, mode | S_IWUSR) != 0)
-            return false;
+    if (error == -EACCES && fchmod(file->old_fd, mode | S_IWUSR) == 0) { // read-only
         (void)request_order_mark(file->old_fd);
         if (fchmod(file->old_fd, mode) != 0)
             return false;

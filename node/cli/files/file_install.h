@@ -27,7 +27,7 @@ struct file_install {
     int folder;
     const char *name, *path; // in `folder`, and for reports
     struct stat old;         // of the file or link with that name, or zeroed
-    mode_t source_mode, umask;
+    mode_t source_mode;
     uint64_t size_bytes;
 
     enum { INSTALL_CLOSED, INSTALL_COMPARING, INSTALL_WRITING, INSTALL_SETTLED } state;

@@ -144,11 +144,23 @@ static bool enter(const char *folder)
     return fd >= 0 && fchdir(fd) == 0;
 }
 
+// Returns true if a run has written beside the tree, which is the working directory, as in ../build.
+static bool has_neighbours(void)
+{
+    DIR *entries = opendir("..");
+    bool has_any = !entries;
+    for (const struct dirent *entry; !has_any && (entry = readdir(entries));)
+        has_any = !name_is_listed(entry->d_name, ".,..," INDEX "," FILES_TREE);
+    if (entries)
+        closedir(entries);
+    return has_any;
+}
+
 // Leaves the working directory in the tree.
 static struct hash fingerprint_of(const char *tree)
 {
     stamps.count = 0;
-    if (!enter(tree) || nftw(".", add_entry, 2 * ARCHIVE_DEPTH_MAX, FTW_PHYS) != 0)
+    if (!enter(tree) || has_neighbours() || nftw(".", add_entry, 2 * ARCHIVE_DEPTH_MAX, FTW_PHYS) != 0)
         stamps.count = 0;
     else
         qsort(stamps.items, stamps.count, sizeof *stamps.items, sorted_by_uint64);
@@ -184,11 +196,12 @@ static size_t prune(int parent, const char *name, const char *path, struct bytes
 }
 
 // Removes what runs have added or changed, and ends the process if the tree is then as it was unpacked.
-// Returns false if there is no tree.
+// Returns false if all must be unpacked again.
 static bool restore(const char *folder)
 {
     CLEANUP(buffer_deinit) struct buffer index = {0};
-    if (!enter(folder) || file_load(INDEX, SIZE_MAX, &index) != 0 || !index.size || !enter(FILES_TREE))
+    if (!enter(folder) || file_load(INDEX, SIZE_MAX, &index) != 0 || !index.size || !enter(FILES_TREE) ||
+        has_neighbours())
         return false;
     report.fingerprints[0] = hash_tagged(TREE_TAG, buffer_view(&index));
     if (prune(AT_FDCWD, ".", ".", buffer_view(&index)) * sizeof *stamps.items == index.size)

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -90,13 +92,45 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
     return 0;
 }
 
+// Returns the real path of the user's own ignore file, or "". Only git knows all the places that can set it.
+static const char *global_file(void)
+{
+    static char real[PATH_MAX];
+    static bool is_known;
+    char path[PATH_MAX];
+    FILE *git = is_known ? NULL
+                         : popen("git -C / config --path core.excludesFile 2>/dev/null || "
+                                 "echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
+                                 "re");
+    is_known = true;
+    if (!git)
+        return real;
+    path[fgets(path, sizeof path, git) ? strcspn(path, "\n") : 0] = '\0';
+    pclose(git);
+    if (!realpath(path, real))
+        real[0] = '\0';
+    return real;
+}
+
+// In a submodule or worktree, .git is a file that names the folder. Worktrees share the rules of their
+// repository (gitrepository-layout(5)).
+static const char *repository_file(int folder, struct arena *arena)
+{
+    char text[PATH_MAX];
+    text[strcspn(file_read_text(folder, ".git", O_NONBLOCK, text, sizeof text), "\r\n")] = '\0';
+    const char *named = text_after(text, "gitdir: "), *git = named ? named : ".git";
+    const bool is_worktree = file_exists(folder, arena_text_format(arena, "%s/commondir", git));
+    return arena_text_format(arena, "%s/%sinfo/exclude", git, is_worktree ? "../../" : "");
+}
+
 int ignore_read(struct ignore_rules *rules, int folder)
 {
     struct stat git;
     if (rules->last != IGNORE_OPTION && fstatat(folder, ".git", &git, 0) == 0) {
         rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
         rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
-        RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".git/info/exclude"));
+        RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, global_file()));
+        RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, repository_file(folder, rules->arena)));
     }
     RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".gitignore"));
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");

@@ -23,7 +23,7 @@
 
 enum {
     ENTRY_COUNT_MAX = 8192,
-    FOLDER_COUNT_MAX = 512, // each takes one of 1,024 descriptors
+    FOLDER_COUNT_MAX = 512, // each takes a descriptor
     SIZE_BYTES_MAX = 256 * 1024 * 1024,
     FSYNC_COUNT_MAX =
         16, // syncfs() also waits for what other programs have written, so a small copy avoids it
@@ -175,8 +175,11 @@ int rename_batch_sync(struct rename_batch *batch, int fd)
 
 unsigned rename_batch_percent(const struct rename_batch *batch)
 {
+    static size_t folder_count_max;
+    if (!folder_count_max)
+        folder_count_max = MIN_OF((size_t)sysconf(_SC_OPEN_MAX) / 2, (size_t)FOLDER_COUNT_MAX);
     const uint64_t by_count =
-        MAX_OF(100 * batch->count / ENTRY_COUNT_MAX, 100 * batch->folder_count / FOLDER_COUNT_MAX);
+        MAX_OF(100 * batch->count / ENTRY_COUNT_MAX, 100 * batch->folder_count / folder_count_max);
     return (unsigned)MAX_OF(by_count, 100 * batch->size_bytes / SIZE_BYTES_MAX);
 }
 

@@ -10,7 +10,10 @@
 
 #include "node/os/file.h"
 
-enum { LINK_COUNT_MAX = 40 }; // as in Linux
+enum {
+    LINK_COUNT_MAX = 40,          // as in Linux
+    SENT_LINK_TIME_S = 946684802, // 2000-01-01T00:00:02Z; a link can have no user attributes
+};
 
 static bool is_trusted(uid_t user)
 {
@@ -48,6 +51,12 @@ bool safe_path_may_inherit(int folder, const struct stat *file)
     struct stat parent;
     return is_trusted(file->st_uid) ||
            (fstat(folder, &parent) == 0 && (file->st_uid == parent.st_uid || !(parent.st_mode & S_IWGRP)));
+}
+
+int safe_path_distrust_link(int folder, const char *name)
+{
+    const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = SENT_LINK_TIME_S}};
+    return utimensat(folder, name, times, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : -errno;
 }
 
 static bool fail(struct safe_path *path, int error)
@@ -108,6 +117,9 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
         return fail(path, errno);
     if (!is_trusted(status->st_uid) || path->is_exposed)
         return refuse(path, "another user controls this link; name its target, or act as that user");
+    if (status->st_mtime == SENT_LINK_TIME_S)
+        return refuse(path,
+                      "this link came with sent files and leads out of them; name its target, or remove it");
     if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
         return enter(path, path->folder, path->name) || walk(path, target, true);
     if (path->use == SAFE_PATH_DOWNLOAD && *target != '/' && status->st_uid == geteuid() && !is_top(&parent))

@@ -39,6 +39,8 @@ struct safe_path {
 // Open `name` with O_NOFOLLOW. Always close the path.
 bool safe_path_open(struct safe_path *path, const char *text) WARN_UNUSED;
 void safe_path_close(struct safe_path *path);
+// Marks a link, by its mtime, as one that is never followed. Returns 0 or -errno.
+int safe_path_distrust_link(int folder, const char *name) WARN_UNUSED;
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this
 // user, root, nor the folder's owner.
 bool safe_path_is_planted(int folder, const struct stat *entry);

@@ -111,6 +111,19 @@ class Copy(Scratch):
         self.assertIn("no user", self.sh("katydid cp $U source a:$PWD/to --owner no-such", 1))
         self.sh("katydid cp $U source a:$PWD/to --mode 4755", fleet.USAGE)
 
+    @needs.root
+    def test_an_equal_file_of_another_user_stays(self):
+        self.assertIn("1 unchanged", self.sh("umask 022; mkdir to; echo 1 | tee to/f source/f; katydid cp --user nobody source/. a:$PWD/to"))
+
+    @needs.root
+    def test_a_default_acl_limits_a_new_file(self):
+        self.sh("mkdir to; touch source/f; chmod 664 source/f")
+        os.setxattr(self.to, "system.posix_acl_default", ACL)
+        self.assertEqual(self.sh("katydid cp $U source/f a:$PWD/to >/dev/null; stat -c %a to/f").split(), ["640"])
+
+    def test_a_download_needs_few_descriptors(self):
+        self.sh("mkdir source/{1..80}; touch source/{1..80}/f; ulimit -Sn 64; katydid cp $U a:$PWD/source to; diff -r source to")
+
     @needs.program("strace")
     def test_the_tasks_of_a_fetch_share_their_syncs(self):
         self.sh("seq 30 | katydid submit $U --batch b --each-line - --directory $PWD --collect 'source/*' --wait -- sh -c ': >>source/f'; "

@@ -68,6 +68,29 @@ class ProjectFolders(ProjectCase):
         self.sh("katydid apply $U j.yaml; touch p/new; katydid set j --attach p/.; katydid run j --wait")
         self.assertIn("--attach again", self.sh("katydid set j --exclude x", 1))
 
+    @needs.program("git")
+    def test_a_worktree_has_the_rules_of_its_repository_and_user(self):
+        self.sh("cd p; git init -q; git -c user.name=a -c user.email=a@b commit -qm a --allow-empty; git worktree add -q ../w; "
+                "echo a >.git/info/exclude; mkdir -p ~/.config/git; echo b >~/.config/git/ignore; touch ../w/{a,b,c}")
+        self.assertEqual(self.sent("--attach w/."), {"c"})
+        self.sh("echo c >~/own; git config --global core.excludesFile '~/own'")
+        self.assertEqual(self.sent("--attach w/."), {"b"})
+
+    def test_a_sent_link_is_never_followed_out_of_its_folder(self):
+        self.sh("mkdir to; echo old >to/key; echo new >p/f; ln -s $PWD/to/key p/far; ln -s ../key p/near; ln -s f p/inner; "
+                "katydid cp $U p a:$PWD/to; katydid cp $U a:$PWD/to/p/inner inner; cmp inner p/f")
+        for link in "far", "near":
+            self.sh(f"katydid cp $U a:$PWD/to/p/{link} got", 1)
+            self.assertIn("leads out", self.sh(f"katydid cp $U p/f a:$PWD/to/p/{link}", 1))
+        self.sh("katydid exec $U --attach p/. --collect far -- true", 1)
+        self.sh("grep old to/key; test ! -e got")
+
+    @needs.root
+    def test_an_unreadable_folder_hides_no_other_match(self):
+        self.sh("mkdir p/a p/z; mkdir -m 700 p/closed; mkdir -m 711 p/dark; touch p/{a,z}/x.log")
+        self.assertIn("Permission denied", self.sh('katydid cp --user nobody "a:$PWD/p/**/*.log" got/', 1))
+        self.sh("ls got/{a,z}/x.log")
+
     def test_umask_does_not_change_a_job(self):
         make = "rm -r p; mkdir -p p/.git p/d; touch p/f p/d/x; chmod +x p/d/x"
         self.sh(f"{make}; katydid add j $U --attach p/d --attach p/f --shell 'stat -c %a f d/x | xargs'")
@@ -107,7 +130,9 @@ class MixedFolders(ProjectCase):
         fleet.wait_until(lambda: self.node.status()["members"]["alive"] == 2, 60, "both are alive")
         self.sh("until katydid show j; do sleep 0.2; done; katydid run j --wait")
         self.assertIn("unchanged", self.sh("katydid set j --attach p/."))
-        self.assertIn("added x", self.sh("touch p/x p/y; katydid set j --attach p/. --exclude y; katydid run j --wait"))
+        self.assertIn("added x", self.sh("touch p/x; katydid set j --attach p/.; katydid run j --wait"))
+        self.sh("katydid exec $U --attach p/. --exclude x -- test ! -e x; katydid add k $U --attach p --exclude x -- true")
+        self.sh(f"{released.binary('1.1.0')} set k --priority 3", 1)
         self.sh("ln -s /bin/sh p")
         for line in "exec $U --attach p -- true", "exec $U --collect '**/x' -- true":
             self.assertIn("--not-node: a", self.sh(f"katydid {line}", 1))

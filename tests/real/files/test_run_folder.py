@@ -58,6 +58,10 @@ class BothWays:
         self.release()
         self.assertEqual(self.output("held"), "lib/code\n")
 
+    def test_nothing_stays_beside_the_folder(self):
+        self.add("a", "mkdir ../build")
+        self.assertEqual(self.output("a"), self.output("a"))
+
     def test_a_folder_gets_its_owner_back(self):
         os.chown(self.hold() / "lib", 0, 0)
         self.release()
