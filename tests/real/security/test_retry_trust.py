@@ -223,6 +223,23 @@ class Retry(fleet_case.FleetCase):
         self.assertIn("--accept", node.run("retry", old["run"], status=fleet.FAILED).stderr)
         self.assertIn("TO=new", node.run("retry", "job").stdout)
 
+    def test_overrides_that_another_run_may_have_followed_need_confirmation(self):
+        node, runs = self.node, {}
+        for job in "due", "chain", "replaced":
+            node.add(job, "--", "false")
+        node.add("next", "--after", "chain", "--", "true")
+        for job in "due", "chain", "replaced":
+            node.run("run", job, "--env", "TO=old", "--wait", status=fleet.FAILED)
+            runs[job] = node.ended(job, "failed")[0]["run"]
+        node.run("rm", "replaced")
+        node.add("replaced", "--", "true")
+        for job in "due", "chain":
+            node.run("set", job, "--every", "1s")
+        fleet.wait_until(lambda: len(node.ended("chain", "failed")) > 2, 30, "both jobs have been due")
+        for job, run in runs.items():
+            with self.subTest(job):
+                self.assertRegex(node.run("retry", run, status=fleet.FAILED).stderr, "(?s)TO=old.*--accept")
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -34,6 +34,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { RECENT_MS = 24 * 3600 * 1000 }; // the agent can hide the runs that events have caused since
+
 void retry_reset(struct repeat *repeat)
 {
     arena_deinit(&repeat->arena);
@@ -94,6 +96,13 @@ static bool was_due_since(const struct definition *job, int64_t since_ms)
     const bool was_due = preview_next(&preview, since_ms, &due_ms) && due_ms <= clock_wall_ms();
     preview_close(&preview);
     return was_due;
+}
+
+bool retry_may_be_stale(const struct repeat *repeat, uint64_t stamp)
+{
+    const struct definition *job = &repeat->session.view.signed_.definition;
+    return clock_wall_ms() - stamp_wall_ms(stamp) > RECENT_MS || was_due_since(job, stamp_wall_ms(stamp)) ||
+           (repeat->old.stamp && repeat->old.incarnation != job->incarnation);
 }
 
 // Returns true if the agent may be passing off a run on named nodes as one that could run on any. That is so

@@ -38,6 +38,8 @@ void retry_deinit(struct repeat *repeat);
 // Requests the retry of `run`, whose job becomes the session's. `only` is the node of --on, or NULL.
 int retry_request(const struct command_line *line, struct repeat *repeat, const char *only) WARN_UNUSED;
 
+// Returns true if the agent may be passing off arguments or variables from `stamp` as those of a later run.
+bool retry_may_be_stale(const struct repeat *repeat, uint64_t stamp);
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
 // Puts the values of the old run's chain into the request.

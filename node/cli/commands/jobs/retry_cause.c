@@ -163,8 +163,10 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
     const struct run_request *old = &signed_->request;
     struct gate_origin origin = gate_origin_of(trust, &signed_->signer_id, &signed_->id, PERMISSION_GRANTED);
     snprintf(origin.subject, sizeof origin.subject, "a manual run of %s", repeat->job);
+    const bool has_overrides = old->has_arguments || old->variable_count;
+    origin.is_unproven = has_overrides && retry_may_be_stale(repeat, old->stamp);
     origin.is_outdated =
-        (old->has_arguments || old->variable_count) &&
+        has_overrides &&
         old->stamp < seen_get(trust->seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
     for (size_t i = 0; i < old->argument_count; i++)
         buffer_add_format(&text, "  argument  %s\n", old->arguments[i]);
@@ -201,8 +203,8 @@ static int copy_request(struct repeat *repeat, struct bytes record)
         return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
                              "to some nodes, and a retry would lift that limit; use `katydid run %s`",
                              repeat->job, repeat->job);
-    RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
     repeat->old = old;
+    RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
     repeat->cause_parameters = old.parameters;
     repeat->cause_signer = signed_.signer_id;
     request->has_arguments = old.has_arguments;

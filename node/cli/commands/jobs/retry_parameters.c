@@ -46,9 +46,7 @@ static int pass_set(struct repeat *repeat, const struct parameter_set *set, stru
         set->overridden.size && set->first_job &&
         set->stamp <
             seen_get(session->trust.seen, seen_key(SEEN_MANUAL_RUN, set->namespace_name, set->first_job));
-    // No runner would take these any more, and the agent has chosen them.
-    origin.is_unproven =
-        set->overridden.size && clock_wall_ms() > stamp_wall_ms(set->stamp) + PARAMETERS_OVERRIDE_MS;
+    origin.is_unproven = set->overridden.size && retry_may_be_stale(repeat, set->stamp);
     // The set of a later step comes from that step's records, into which a node can copy any other.
     origin.is_unproven |= repeat->is_dependent && !parameters_are_for(set, &repeat->run->root);
     snprintf(origin.subject, sizeof origin.subject, "the parameter set of a run of %s", repeat->job);
