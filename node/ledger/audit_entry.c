@@ -150,6 +150,7 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
         if (!parameters_open(entry->envelope.raw, &arena, &set))
             return false;
         entry->class = AUDIT_COMMANDS;
+        entry->urgency = AUDIT_STOP; // so the chains that began before the key's work was refused can end
         entry->stamp = set.stamp;
         return set.overridden.size > 0;
     default:

@@ -153,21 +153,38 @@ class Forgery(fleet_case.FleetCase):
         self.node.run("retry", "b")
         self.assertRegex(self.rows("b", "detail")[-1], "2 items in list [0-9a-f]{64}")
 
-    @needs.attacker
-    def test_variables_without_a_request_are_listed(self):
-        stolen, path = self.fleet.join("stolen", self.node), self.fleet.path("record")
-        stolen.stop()
-        self.node.add("a", "--at", "in 9h", "--", "true")
-        self.node.add("b", "--after", "a", "--node", "one", "--", "printenv", "INJECTED")
+    def inject(self, stolen, variable):
+        """Forges a result of job a that passes the variable to job b."""
+        path = self.fleet.path("record")
         step = hashlib.blake2b(b"katydid-step-1\0main/b", digest_size=32).digest()[:8]
-        values, _ = self.sign(PARAMETERS, {1: b"main", 3: 1, 4: b"INJECTED=x", 5: step}, 2)
+        values, _ = self.sign(PARAMETERS, {1: b"main", 3: 1, 4: variable, 5: step}, 2)
         for arguments in (("sign-run", path, stolen.directory, "ok", "main/a", str(int(time.time() * 1000)), "-"),
                           ("push", stolen.directory, f"{self.node.address}:{network.PORT}", path)):
             subprocess.run([fleet.ATTACKER, *arguments], input=values, capture_output=True, timeout=120, check=True)
+
+    @needs.attacker
+    def test_variables_without_a_request_are_listed(self):
+        stolen = self.fleet.join("stolen", self.node)
+        stolen.stop()
+        self.node.add("a", "--at", "in 9h", "--", "true")
+        self.node.add("b", "--after", "a", "--node", "one", "--", "printenv", "INJECTED")
+        self.inject(stolen, b"INJECTED=x")
         fleet.wait_until(lambda: any(row["outcome"] == "ok" for row in self.node.runs("b", status=None)), 30, "b has the variable")
         self.node.run("expel", "stolen")
         rows = [row for row in self.node.ask("history")["changes"] if "INJECTED=x" in row["detail"]]
         self.assertEqual([(row["action"], row["verified"]) for row in rows], [("override", True)])
+
+    @needs.attacker
+    def test_a_worker_brings_in_no_variables_that_cannot_be_listed(self):
+        self.node.stop()
+        self.node.start("--store-size", "256K")  # the ceiling of a share is 96 KiB
+        stolen = self.fleet.join("stolen", self.node, "--worker")
+        stolen.stop()
+        self.node.add("a", "--at", "in 9h", "--workers", "--", "true")
+        for _ in range(55):
+            self.inject(stolen, b"INJECTED=" + b"x" * 2000)
+            self.assertFalse(self.node.ask("history", status=None)["gaps"])
+        self.assertIn("used up its share", self.node.run("run", "a", status=fleet.FAILED).stderr)
 
 
 if __name__ == "__main__":
