@@ -319,7 +319,7 @@ static int find_largest(struct database *database, const char *sql, struct share
 
 // Deletes the oldest output of the jobs with the most output, so that a verbose job does not displace quiet
 // ones. Deletes an eighth at a time, because finding those jobs scans all segments. All one-off commands with
-// over 1 MiB count as one job, so that the newest, which may still have a reader, goes last.
+// bulk output count as one job, so that the newest, which may still have a reader, goes last.
 static int drop_oldest_output(struct database *database, int64_t count_min, size_t *ret_count)
 {
     static const char largest[] =

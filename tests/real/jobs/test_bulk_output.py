@@ -80,11 +80,11 @@ class BulkOutput(fleet_case.FleetCase):
         old, new, backup = self.fleet.first_node(), self.fleet.node("new"), self.fleet.path("backup")
         self.add_job(old, f"cat {self.path}")
         old.run("run", "dump", "--wait")
-        phrase = "a long enough passphrase"
-        old.run("backup", "--history", backup, passphrase=phrase)
+        self.fleet.environment["KATYDID_PASSPHRASE"] = "a long enough passphrase"
+        old.run("backup", "--history", backup)
         old.stop()
-        new.environment["KATYDID_KEYS"] = self.fleet.path("new-keys")
-        new.run("init", "--name", "new", "--from", backup, passphrase=phrase)
+        self.fleet.environment["KATYDID_KEYS"] = self.fleet.path("new-keys")
+        new.run("init", "--name", "new", "--from", backup)
         new.start()
         self.assertTrue(new.run("logs", "dump", "--stdout", status=None).stdout == self.text)
 
