@@ -7,6 +7,7 @@ import fleet_case
 import guide
 import needs
 import released
+import store_files
 import suite
 
 NAMES = "a", "b", "ab", ".a", "a b", "a ", "#a", "!a", "*", "B"
@@ -90,6 +91,11 @@ class ProjectFolders(ProjectCase):
         self.sh("mkdir p/a p/z; mkdir -m 700 p/closed; mkdir -m 711 p/dark; touch p/{a,z}/x.log")
         self.assertIn("Permission denied", self.sh('katydid cp --user nobody "a:$PWD/p/**/*.log" got/', 1))
         self.sh("ls got/{a,z}/x.log")
+
+    def test_the_jobs_of_a_batch_share_one_upload(self):
+        self.sh("for n in 1 2 3 4; do seq $n 200000 >p/f; seq 3000 | katydid submit $U --batch b$n --each-line - --attach p -- sleep 9m; done")
+        self.node.stop()
+        self.assertEqual(store_files.execute(self.node, "SELECT max(row) FROM content"), [(4,)])
 
     def test_umask_does_not_change_a_job(self):
         make = "rm -r p; mkdir -p p/.git p/d; touch p/f p/d/x; chmod +x p/d/x"

@@ -87,6 +87,13 @@ void content_clients_list_content(const struct contents *contents, struct buffer
     }
 }
 
+const char *content_clients_find_job(const struct contents *contents, size_t index,
+                                     const struct content_ref *content)
+{
+    const struct content_session *session = contents->sessions[index];
+    return content_ref_equal(&session->content, content) ? session->job : NULL;
+}
+
 // --- replies ---
 
 static void reply_log(struct contents *contents, const struct content_session *session, uint64_t offset,

@@ -9,6 +9,7 @@
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/content/chunk_lookup.h"
 #include "node/core/jobs/content/chunk_server.h"
+#include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/content/piece_picker.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
@@ -479,6 +480,20 @@ static struct node_id owner_of(const struct jobs *jobs, const char *name, const 
                                                                              : (struct node_id){{0}};
 }
 
+// The jobs of a batch share the upload for one of them, but only once the store knows whose it is.
+static void claim_upload(struct contents *contents, const struct content_request *request)
+{
+    for (size_t i = 0; i < contents->session_count; i++) {
+        struct content_request upload = *request;
+        upload.job = content_clients_find_job(contents, i, &request->ref);
+        if (!upload.job || strcmp(upload.job, request->job) == 0)
+            continue;
+        upload.owner = owner_of(contents->jobs, upload.job, &upload.ref);
+        if (!node_id_is_zero(&upload.owner))
+            content_state_write(contents, EFFECT_WRITE_CONTENT, &upload);
+    }
+}
+
 static void reserve(struct swarm *swarm)
 {
     struct contents *contents = swarm->contents;
@@ -491,6 +506,7 @@ static void reserve(struct swarm *swarm)
             return;
     }
     enter(swarm, SWARM_RESERVING);
+    claim_upload(contents, request);
     content_state_reserve(contents, request, on_reserved, swarm);
 }
 
