@@ -37,7 +37,8 @@ const struct share_table SHARE_STREAMS = TABLE(64, 0, "streams", "move jobs to a
 const struct share_table SHARE_WATCHERS = TABLE(64, 0, "file watchers", "move jobs to another node");
 const struct share_table SHARE_CONDITIONS = TABLE(64, 0, "condition commands", "make them faster");
 const struct share_table SHARE_BACKLOG = // the store's size sets its budget
-    TABLE(0, 0, "the disk for waiting runs", "wait, cancel some, or raise `agent --store-size`");
+    TABLE(0, 0, "the disk for waiting runs and those of recent events",
+          "wait, cancel some, or raise `agent --store-size`");
 const struct share_table SHARE_AUDIT = // the store sets its budget
     TABLE(0, 0, "the history of changes",
           "check `katydid history`, then replace the key or raise `agent --store-size` on each peer");

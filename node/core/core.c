@@ -11,6 +11,7 @@
 #include "node/core/fleet/transport/datagram_peers.h"
 #include "node/core/fleet/transport/discovery.h"
 #include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/content/content_clients.h"
@@ -403,6 +404,7 @@ static void handle_event(struct core *core, const struct event *event)
         return;
     case EVENT_STORE_SPACE:
         store_space_changed(&core->self, &event->is.store_space);
+        backlog_share_on_store_space(&core->schedule.backlogs);
         return;
     case EVENT_STORAGE:
         storage_changed(core, event->is.storage);

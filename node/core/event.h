@@ -96,6 +96,7 @@ struct event_store_space {
     uint64_t size_max_bytes; // size limit of the database
     uint64_t needed_bytes;   // free space at which a full disk counts as usable again
     uint64_t dropped_count;  // history items and output segments ever deleted for lack of space
+    uint64_t stuck_bytes;    // the size of the history if pruning has left over 7/8 of the limit, or 0
     int64_t dropped_ms;      // wall time at which that last happened, or 0
     int64_t repaired_ms;     // wall time of the last repair of damage, or 0
     int64_t lost_ms;         // and of the last repair or undone upgrade that may have lost history

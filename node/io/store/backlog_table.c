@@ -47,11 +47,32 @@ int backlog_table_settle(struct database *database, const struct series *outcome
                         SQL_VALUES(SERIES_VALUES(outcome)));
 }
 
+// An item takes about 300 bytes with its indexes, and its part of a record.
+static int read_pinned(struct result_set *set)
+{
+    static const char sql[] = "SELECT SUM(300 + length(l.envelope) / (SELECT MAX(position) + 1 FROM item "
+                              "WHERE ledger = l.row)), job "
+                              "FROM item i CROSS JOIN ledger l ON l.row = i.ledger WHERE +cause IN (SELECT "
+                              "id FROM record WHERE kind = 80) GROUP BY job";
+    int outcome;
+    sqlite3_stmt *rows = database_prepare(set->database, sql, NULL);
+    while (database_next(set->database, rows, &outcome)) {
+        CLEANUP(buffer_deinit) struct buffer list = {0};
+        const struct bytes job = database_column_bytes(rows, 1);
+        buffer_add_u64(&list, (uint64_t)sqlite3_column_int64(rows, 0));
+        buffer_add(&list, job.data, job.size);
+        result_set_emit_list(set, buffer_view(&list));
+    }
+    return outcome;
+}
+
 int backlog_table_read(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer rest = {0};
     struct backlog_row after;
     int64_t count = 0;
+    if (query->kind == EFFECT_QUERY_PINNED)
+        return read_pinned(set);
     if (!backlog_row_decode(query->ids, &after))
         return 0;
     const struct sql_value *values = SQL_VALUES(PLACE(query->job, after), SQL_NUMBER(query->from),

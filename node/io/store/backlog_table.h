@@ -13,7 +13,7 @@ int backlog_table_write(struct database *database, const struct effect_write *wr
 // Deletes the rows that a result or skip record settles: that of its cause, or else those in its range of
 // time.
 int backlog_table_settle(struct database *database, const struct series *outcome) WARN_UNUSED;
-// Answers EFFECT_QUERY_BACKLOG.
+// Answers EFFECT_QUERY_BACKLOG and EFFECT_QUERY_PINNED.
 int backlog_table_read(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 
 #endif

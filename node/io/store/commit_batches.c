@@ -202,6 +202,7 @@ static uint64_t size_limit_bytes(struct commit *commit)
 static int report_space(struct commit *commit, uint64_t size_max_bytes)
 {
     struct event_store_space space = {.size_max_bytes = size_max_bytes,
+                                      .stuck_bytes = commit->sweep.stuck_bytes,
                                       .needed_bytes =
                                           reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
     int outcome;
@@ -225,7 +226,7 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
         space.has_audit_gaps != commit->space.has_audit_gaps ||
         memcmp(space.full_keys, commit->space.full_keys, sizeof space.full_keys) != 0 ||
         space.size_max_bytes != commit->space.size_max_bytes ||
-        space.dropped_count != commit->space.dropped_count)
+        space.stuck_bytes != commit->space.stuck_bytes || space.dropped_count != commit->space.dropped_count)
         reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});
     commit->space = space;
     return outcome;

@@ -534,6 +534,8 @@ static int enforce_size_limit(struct database *database, struct prune_progress *
         if (must_commit(database, progress))
             break;
     }
+    if (!progress->is_unfinished)
+        progress->stuck_bytes = used > size_max_bytes / 8 * 7 ? used : 0;
     progress->is_urgent = progress->is_unfinished && used > size_max_bytes / 16 * 15;
     return outcome;
 }

@@ -48,9 +48,10 @@ struct prune_progress {
     // Set by the caller: if nothing older is left, even the outcomes within a block of claims that has not
     // ended are deleted. The low-water mark keeps them from running again.
     bool is_disk_full;
-    bool is_urgent;      // the database is at its limit, so call again before any other write
-    bool is_unfinished;  // more must be deleted, so call again after the waiting writes
-    bool has_many_tasks; // one-off work has over a quarter of the items, so finished batches go first
+    uint64_t stuck_bytes; // as in struct event_store_space
+    bool is_urgent;       // the database is at its limit, so call again before any other write
+    bool is_unfinished;   // more must be deleted, so call again after the waiting writes
+    bool has_many_tasks;  // one-off work has over a quarter of the items, so finished batches go first
 };
 
 // Deletes superseded cursor records and old event-log entries. If the history is

@@ -679,6 +679,7 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_FILES:
         return content_table_list(set, query);
     case EFFECT_QUERY_BACKLOG:
+    case EFFECT_QUERY_PINNED:
         return backlog_table_read(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c
         return 0;

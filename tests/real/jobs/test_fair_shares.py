@@ -113,6 +113,23 @@ class Shares(fleet_case.FleetCase):
         node.run("rm", "lab/*")
         self.assertNotIn("waiting runs", self.status())
 
+    def test_disk_of_finished_runs(self):
+        self.start("--store-size", "1M")
+        node, other = self.node, ("--operator", self.node.operator("other", "--namespace", "lab", *fleet.USER))
+        self.apply(["event: lab/go, rate: 600"] * 10)
+        for count in range(1, 41):
+            if node.run("emit", "lab/go", "--data", os.urandom(1900).hex(), *self.guest, status=None).returncode:
+                break
+            fleet.wait_until(lambda: len(node.ended(None)) == 10 * count, 60, "no run waits")
+        node.run("rm", "lab/*", *self.guest)
+        node.stop()
+        node.start("--store-size", "512K")
+        self.expect("key guest", "the disk")
+        self.assertIn("recent events", node.run("emit", "lab/go", *self.guest, status=fleet.FAILED).stderr)
+        node.add("lab/calm", "--event", "lab/calm", *other, "--", "true")
+        node.run("emit", "lab/calm", *other)
+        fleet.wait_until(lambda: node.ended("lab/calm", "ok"), 60, "the other key's job runs")
+
     def test_wildcards(self):
         self.start()
         self.node.run("key", "grant", "guest", "--triggers", "20000")

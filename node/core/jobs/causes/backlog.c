@@ -90,6 +90,9 @@ void backlogs_deinit(struct backlogs *backlogs)
         if (backlogs->jobs->items[i]->backlog)
             free_backlog(backlogs, backlogs->jobs->items[i]);
     share_deinit(&backlogs->shares);
+    share_deinit(&backlogs->pinned.shares);
+    share_deinit(&backlogs->pinned.counted);
+    timer_stop(&backlogs->jobs->self->timers, &backlogs->pinned.timer);
 }
 
 bool backlog_is_responsible(const struct job *job)

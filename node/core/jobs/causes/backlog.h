@@ -73,8 +73,13 @@ struct backlogs {
     struct jobs *jobs;
     timer_callback *admit; // examines the backlog whose timer has expired
     void *context;
-    struct share_accounts shares; // see backlog_share.h
-    uint64_t report_ms;           // monotonic time from which a refused row is reported again
+    struct share_accounts shares;              // see backlog_share.h
+    struct {                                   // the history that events keep on the disk
+        struct share_accounts shares, counted; // of the last query, and of the one in progress
+        bool is_counting;
+        struct timeout timer;
+    } pinned;
+    uint64_t report_ms; // monotonic time from which a refused row is reported again
 };
 
 void backlogs_deinit(struct backlogs *backlogs); // call before the jobs are freed

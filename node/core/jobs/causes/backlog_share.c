@@ -1,6 +1,9 @@
 #include "node/core/jobs/causes/backlog_share.h"
 
+#include <stdio.h>
+
 #include "crdt/fair_share.h"
+#include "crdt/job_table.h"
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
 #include "node/core/fleet/state/disk_read.h"
@@ -12,6 +15,7 @@ enum {
     ROW_OVERHEAD_BYTES = 320, // the other columns and the three indexes
     RECOUNT_MS = 10 * 1000,
     REPORT_MS = 60 * 1000,
+    PINNED_RECOUNT_MS = 5 * 60 * 1000, // events expire without notice, but the query reads the whole history
 };
 
 static bool counts(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
@@ -25,7 +29,9 @@ bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id
                            enum backlog_share_level level)
 {
     const uint64_t part_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16;
-    return share_is_used_up(&backlogs->shares, key, (struct share_amount){.bytes = part_bytes * level});
+    return share_is_used_up(&backlogs->shares, key, (struct share_amount){.bytes = part_bytes * level}) ||
+           share_is_used_up(&backlogs->pinned.shares, key,
+                            (struct share_amount){.bytes = 4 * part_bytes * level});
 }
 
 void backlog_share_charge(struct backlogs *backlogs, struct job *job)
@@ -103,4 +109,60 @@ void backlog_share_recount(struct backlogs *backlogs, struct job *job, struct ba
         disk_read_start(self, &query,
                         (struct disk_read){on_count, .context = backlogs, .job_index = job->index,
                                            .on_failure = DISK_READ_END});
+}
+
+// --- pinned history ---
+
+// A removed job is charged to the key that removed it, so that `rm` and a new name gain nothing.
+static void on_pinned_row(const struct disk_read *read, const struct event_row *row)
+{
+    struct backlogs *backlogs = read->context;
+    const struct self *self = backlogs->jobs->self;
+    struct reader list = reader_of(row->is.list);
+    const struct share_amount amount = {.bytes = reader_u64(&list)};
+    char name[NAME_JOB_SIZE];
+    snprintf(name, sizeof name, "%.*s", (int)list.rest.size, (const char *)list.rest.data);
+    const struct table_job *job = table_find_named(&self->table, name);
+    if (!job || !job->records)
+        return;
+    const struct share_owner owner = {table_record_signer(job->active ? job->active : job->records),
+                                      SHARE_RESTRICTED};
+    const struct scope *scope = permission_find_scope(&self->authority, &owner.id);
+    if (scope && scope_trigger_limit(scope))
+        share_charge(&backlogs->pinned.counted, &owner, amount);
+}
+
+static timer_callback count_pinned;
+
+static void on_pinned_done(const struct disk_read *read)
+{
+    struct backlogs *backlogs = read->context;
+    struct self *self = backlogs->jobs->self;
+    share_deinit(&backlogs->pinned.shares);
+    backlogs->pinned.shares = backlogs->pinned.counted;
+    backlogs->pinned.counted = (struct share_accounts){0};
+    backlogs->pinned.is_counting = false;
+    for (size_t i = 0; i < backlogs->pinned.shares.count; i++)
+        if (backlog_share_reaches(backlogs, &backlogs->pinned.shares.items[i].owner.id,
+                                  BACKLOG_SHARE_USED_UP))
+            timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + PINNED_RECOUNT_MS,
+                        count_pinned, backlogs);
+}
+
+static void count_pinned(void *context, struct timeout *timer)
+{
+    struct backlogs *backlogs = context;
+    (void)timer;
+    if (backlogs->pinned.is_counting)
+        return;
+    backlogs->pinned.is_counting = true;
+    disk_read_start(backlogs->jobs->self, &(struct effect_query){.kind = EFFECT_QUERY_PINNED, .job = ""},
+                    (struct disk_read){on_pinned_row, on_pinned_done, backlogs, .on_failure = DISK_READ_END});
+}
+
+void backlog_share_on_store_space(struct backlogs *backlogs)
+{
+    struct self *self = backlogs->jobs->self;
+    if (self->store_space.stuck_bytes)
+        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms, count_pinned, backlogs);
 }

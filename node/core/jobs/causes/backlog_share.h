@@ -2,6 +2,9 @@
 //
 // One event, member change or upstream result makes a row for each job that listens, so the shares of the
 // causes do not bound the rows. Rows of the other kinds are bounded where they arise, and do not count.
+//
+// The record of an event's run cannot be pruned until the event expires. Once the history no longer fits,
+// such records have a share too, with four times the budget.
 #ifndef NODE_CORE_JOBS_CAUSES_BACKLOG_SHARE_H
 #define NODE_CORE_JOBS_CAUSES_BACKLOG_SHARE_H
 
@@ -21,6 +24,7 @@ bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, const struc
 bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row);
 // Charges the job's present rows to its key, in place of the earlier ones. The job must have a backlog.
 void backlog_share_charge(struct backlogs *backlogs, struct job *job);
+void backlog_share_on_store_space(struct backlogs *backlogs); // call after EVENT_STORE_SPACE
 // Has the store count the rows that were set aside, if that is due. It deletes them without notice.
 void backlog_share_recount(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane);
 

@@ -414,6 +414,13 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     for (size_t i = 0; i < backlogs->shares.count; i++)
         if (backlog_share_reaches(backlogs, &backlogs->shares.items[i].owner.id, BACKLOG_SHARE_USED_UP))
             report_key(api, &SHARE_BACKLOG, &backlogs->shares.items[i].owner.id, found);
+    for (size_t i = 0; i < backlogs->pinned.shares.count; i++) {
+        const struct node_id *key = &backlogs->pinned.shares.items[i].owner.id;
+        const struct authority_log_operator *holder = authority_log_find_operator(&api->self->authority, key);
+        if (holder && !holder->is_revoked && !share_used(&backlogs->shares, key).bytes &&
+            backlog_share_reaches(backlogs, key, BACKLOG_SHARE_USED_UP))
+            report_key(api, &SHARE_BACKLOG, key, found);
+    }
     for (size_t i = 0; i < jobs->live.count; i++)
         if ((table = table_shares_find_used_up(jobs, &api->self->authority, &jobs->live.items[i].owner.id)))
             report_key(api, table, &jobs->live.items[i].owner.id, found);
