@@ -93,7 +93,7 @@ class ProjectFolders(ProjectCase):
         self.sh("ls got/{a,z}/x.log")
 
     def test_the_jobs_of_a_batch_share_one_upload(self):
-        self.sh("for n in 1 2 3 4; do seq $n 200000 >p/f; seq 3000 | katydid submit $U --batch b$n --each-line - --attach p -- sleep 9m {}; done")
+        self.sh("for n in 1 2 3 4; do seq $n 200000 >p/f; seq 3000 | katydid submit $U --batch b$n --each-line - --attach p -- sleep 9m; done")
         self.node.stop()
         self.assertEqual(store_files.execute(self.node, "SELECT max(row) FROM content"), [(4,)])
 
