@@ -301,8 +301,9 @@ static void storage_changed(struct core *core, enum event_storage storage)
 }
 
 // Notes the store's report, and logs a recent repair, and the first deletion for lack of space on each day.
-static void store_space_changed(struct self *self, const struct event_store_space *space)
+static void store_space_changed(struct core *core, const struct event_store_space *space)
 {
+    struct self *self = &core->self;
     if (self->store_space.size_max_bytes &&
         space->dropped_ms / DAY_MS != self->store_space.dropped_ms / DAY_MS)
         event_log_announce(self, EFFECT_WARNING, NULL, NULL,
@@ -311,6 +312,7 @@ static void store_space_changed(struct self *self, const struct event_store_spac
         event_log_announce(self, EFFECT_WARNING, NULL, NULL,
                            reason_make(REASON_LOG_STORAGE_REPAIRED, space->repaired_ms).packed);
     self->store_space = *space;
+    backlog_share_on_store_space(&core->schedule.backlogs);
 }
 
 static void handle_stored(struct core *core, uint64_t ticket)
@@ -403,8 +405,7 @@ static void handle_event(struct core *core, const struct event *event)
         handle_stored(core, event->is.stored.ticket);
         return;
     case EVENT_STORE_SPACE:
-        store_space_changed(&core->self, &event->is.store_space);
-        backlog_share_on_store_space(&core->schedule.backlogs);
+        store_space_changed(core, &event->is.store_space);
         return;
     case EVENT_STORAGE:
         storage_changed(core, event->is.storage);
