@@ -7,6 +7,9 @@
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
 
+#include <stdio.h>
+#include <string.h>
+
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request)
 {
     if (request->needs_unrestricted && !scope_is_unrestricted(scope))
@@ -37,6 +40,7 @@ struct permission_request permission_for_definition(const struct definition *def
                                        .namespace_name = definition->namespace_name,
                                        .user = definition->user,
                                        .labels = &definition->where,
+                                       .job = definition,
                                        .priority = definition_priority(definition),
                                        .needs_unrestricted = definition->is_upgrade,
                                        .stamp = definition->stamp,
@@ -93,6 +97,26 @@ struct permission_request permission_for_run_request(const char *namespace_name,
                                        .authority_number = authority_number};
 }
 
+static bool is_foreign(const struct scope *scope, const char *pattern)
+{
+    char namespace_name[NAME_JOB_SIZE];
+    snprintf(namespace_name, sizeof namespace_name, "%.*s", (int)strcspn(pattern, "/"), pattern);
+    return !scope_has_namespace(scope, namespace_name);
+}
+
+const char *permission_find_foreign_source(const struct scope *scope, const struct definition *job)
+{
+    for (size_t i = definition_allows_workers(job) ? job->trigger_count : 0; i-- > 0;) {
+        const struct definition_trigger *trigger = &job->triggers[i];
+        if (trigger->kind == DEFINITION_EVENT && is_foreign(scope, trigger->name))
+            return trigger->name;
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
+            if (is_foreign(scope, trigger->jobs[k]))
+                return trigger->jobs[k];
+    }
+    return NULL;
+}
+
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request)
 {
@@ -112,7 +136,10 @@ enum permission permission_check(const struct authority_log *log, const struct n
                    ? PERMISSION_VOID
                    : PERMISSION_REVOKED;
     const struct authority_log_grant *now = &operator_->grants[operator_->grant_count - 1];
-    return grant_covers(now, request) ? PERMISSION_GRANTED : PERMISSION_NARROWED;
+    if (!grant_covers(now, request))
+        return PERMISSION_NARROWED;
+    return request->job && permission_find_foreign_source(&now->scope, request->job) ? PERMISSION_FOREIGN
+                                                                                     : PERMISSION_GRANTED;
 }
 
 bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
@@ -175,7 +202,7 @@ bool permission_reaches(const struct permission_reach *reach, const struct label
 
 bool permission_is_accepted(enum permission permission)
 {
-    return permission <= PERMISSION_NARROWED;
+    return permission <= PERMISSION_FOREIGN;
 }
 
 const char *permission_text(enum permission permission)
@@ -185,6 +212,8 @@ const char *permission_text(enum permission permission)
         [PERMISSION_REVOKED] = "signer revoked",
         [PERMISSION_EXPIRED] = "the signer's key has expired",
         [PERMISSION_NARROWED] = "the signer's permissions no longer allow this",
+        [PERMISSION_FOREIGN] =
+            "on workers, a job may follow only the namespaces of its key; sign it with a wider key",
         [PERMISSION_VOID] = "its signer is revoked",
         [PERMISSION_OUT_OF_SCOPE] = "the signer's permissions do not allow this",
         [PERMISSION_UNKNOWN] = "unknown signer",

@@ -15,10 +15,12 @@
 
 enum permission {
     PERMISSION_GRANTED = 0,
-    // With the next three values, the record is stored but may not start runs.
+    // With the next four values, the record is stored but may not start runs.
     PERMISSION_REVOKED,  // the signer was revoked after signing
     PERMISSION_EXPIRED,  // the signer's key has expired; only permission_check_at() returns this
     PERMISSION_NARROWED, // the signer's permissions were reduced and no longer allow this record
+    PERMISSION_FOREIGN,  // the job would bring another namespace's events or results to workers
+
     // With the remaining values, the record is rejected.
     // The signer's key is revoked, and the revocation does not list this record as still valid
     PERMISSION_VOID,
@@ -31,14 +33,15 @@ enum permission {
 struct permission_request {
     const struct hash *record; // record id, or NULL if the record is not signed yet
     const char *action;
-    const char *other_action;    // second required action, or NULL
-    const char *namespace_name;  // namespace to check, or NULL to skip the check
-    const char *user;            // Unix user to check, or NULL to skip the check
-    const struct labels *labels; // labels of the node concerned, or a job's label selector; may be NULL
-    uint32_t priority;           // priority of the job being defined, otherwise 0
-    bool needs_unrestricted;     // only a key without any restriction will do
-    uint64_t stamp;              // the record's stamp, or 0 to skip the expiry check
-    uint64_t incarnation;        // of a definition, secret or deletion, otherwise 0
+    const char *other_action;     // second required action, or NULL
+    const char *namespace_name;   // namespace to check, or NULL to skip the check
+    const char *user;             // Unix user to check, or NULL to skip the check
+    const struct labels *labels;  // labels of the node concerned, or a job's label selector; may be NULL
+    const struct definition *job; // the job being defined, or NULL
+    uint32_t priority;            // priority of the job being defined, otherwise 0
+    bool needs_unrestricted;      // only a key without any restriction will do
+    uint64_t stamp;               // the record's stamp, or 0 to skip the expiry check
+    uint64_t incarnation;         // of a definition, secret or deletion, otherwise 0
     uint64_t authority_number;
 };
 
@@ -70,6 +73,10 @@ enum permission permission_check(const struct authority_log *log, const struct n
 const struct scope *permission_find_scope(const struct authority_log *log, const struct node_id *signer);
 // Returns true if the scope allows the request, apart from its priority.
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request);
+// Returns an event or upstream job, as the trigger names it, that the job would bring to workers from a
+// namespace outside `scope`, or NULL. Such records hold parameters, and whoever defines a worker's jobs may
+// control its disk.
+const char *permission_find_foreign_source(const struct scope *scope, const struct definition *job);
 // Returns false if the job is transient, and the operator could not have defined and started it.
 bool permission_may_repeat(const struct authority_log *log, const struct node_id *signer,
                            const struct definition *definition);
@@ -105,7 +112,7 @@ struct permission_reach permission_reach_of(const struct authority_log *log, con
                                             uint64_t authority_number);
 bool permission_reaches(const struct permission_reach *reach, const struct labels *labels);
 
-// Returns true for PERMISSION_GRANTED, _REVOKED, _EXPIRED and _NARROWED.
+// Returns true for PERMISSION_GRANTED, _REVOKED, _EXPIRED, _NARROWED and _FOREIGN.
 bool permission_is_accepted(enum permission permission);
 // Returns a short reason for error messages, such as "signer revoked".
 const char *permission_text(enum permission permission);

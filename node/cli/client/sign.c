@@ -230,6 +230,11 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
             "choose one from `katydid key list` with --operator FILE",
             signer->operator_->name);
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    const char *foreign = permission_find_foreign_source(scope, definition);
+    if (foreign)
+        return print_failure("%s would bring the records of %s to workers, but your key is limited to other "
+                             "namespaces; let a job on a peer follow that, and this job follow that job",
+                             job, foreign);
     if (!definition->priority && !scope_has_priority(scope, DEFINITION_PRIORITY_DEFAULT))
         definition->priority = scope->max_priority;
     if (!scope_has_priority(scope, definition_priority(definition)))

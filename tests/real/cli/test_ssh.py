@@ -123,6 +123,8 @@ class Laptop(fleet_case.FleetCase):
         retry = "katydid retry " + self.nas.ended("job", "failed")[0]["run"]
         self.assertIn("--job", self.shell(retry, fleet.FAILED))
         self.shell(retry + " --job job")
+        self.shell("katydid add other AS -- false; katydid run other --env TO=old --wait", fleet.FAILED)
+        self.assertRegex(self.shell("katydid retry other", fleet.FAILED), "(?s)TO=old.*--accept")
         self.assertIn("--gateway", self.shell("katydid hook add job", fleet.USAGE))
 
     def test_following_and_interrupting(self):

@@ -140,6 +140,26 @@ class Parameters(fleet_case.FleetCase):
         self.step("lab/veto", *guest, "--after", "*", "--param", "TAG=y", "--param-values", "TAG=y")
         self.assertIn("lab/veto will not start", self.node.run("run", "a", "--param", "TAG=x", "--chain").stderr)
 
+    def test_a_key_brings_no_values_of_another_namespace_to_a_worker(self):
+        node, worker = self.node, self.fleet.join("device", self.node, "--worker")
+        guest = ("--operator", node.operator("guest", "--namespace", "lab", "--namespace", "main"), "--workers")
+        self.step("a", "--event", "go", *DECLARED)
+        for i, placement in enumerate((("--node", "device"), ("--not-node", node.name), ("--spread", "all"))):
+            self.step(f"lab/spy{i}", *guest, *placement, "--after", "main/a")
+            self.step(f"lab/ear{i}", *guest, *placement, "--event", "main/go")
+        node.run("key", "grant", "guest", "--namespace", "lab")
+        for trigger in ("--after", "main/a"), ("--after", "*/a"), ("--event", "main/go"):
+            self.assertIn("job on a peer", node.run("add", "lab/new", *guest, *trigger, *fleet.USER, "--", "true", status=fleet.FAILED).stderr)
+        self.step("lab/relay", *guest[:2], "--after", "main/a")
+        self.step("lab/last", *guest, "--node", "device", "--after", "lab/relay")
+        for command in ("run", "a"), ("emit", "go"):
+            node.run(*command, "--param", "TAG=marker")
+            self.expect("a prod marker", "lab/relay", "lab/last")
+        self.assertIn("wider key", node.run("status", status=None).stdout)
+        worker.stop()
+        for file in pathlib.Path(worker.directory).rglob("*"):
+            self.assertFalse(file.is_file() and b"TAG=marker" in file.read_bytes(), file)
+
     def test_values_stop_at_a_key_of_another_namespace(self):
         guest = ("--operator", self.node.operator("guest", "--namespace", "lab"))
         self.step("a", "--event", "go", *DECLARED)

@@ -223,6 +223,13 @@ class Retry(fleet_case.FleetCase):
         self.assertIn("--accept", node.run("retry", old["run"], status=fleet.FAILED).stderr)
         self.assertIn("TO=new", node.run("retry", "job").stdout)
 
+    def test_overrides_of_another_operator_need_confirmation(self):
+        key = ("--operator", self.node.operator("bob", "--namespace", "main"))
+        self.node.add("job", "--", "false")
+        self.node.run(*key, "run", "job", "--wait", "--", "marker", status=fleet.FAILED)
+        self.assertRegex(self.node.run("retry", "job", status=fleet.FAILED).stderr, "(?s)marker.*--accept")
+        self.node.run(*key, "retry", "job")
+
     def test_overrides_that_another_run_may_have_followed_need_confirmation(self):
         node, runs = self.node, {}
         for job in "due", "chain", "replaced":

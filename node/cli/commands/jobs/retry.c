@@ -98,11 +98,16 @@ static bool was_due_since(const struct definition *job, int64_t since_ms)
     return was_due;
 }
 
-bool retry_may_be_stale(const struct repeat *repeat, uint64_t stamp)
+void retry_doubt_overrides(const struct repeat *repeat, uint64_t first_job, uint64_t stamp,
+                           struct gate_origin *origin)
 {
-    const struct definition *job = &repeat->session.view.signed_.definition;
-    return clock_wall_ms() - stamp_wall_ms(stamp) > RECENT_MS || was_due_since(job, stamp_wall_ms(stamp)) ||
-           (repeat->old.stamp && repeat->old.incarnation != job->incarnation);
+    const struct session *session = &repeat->session;
+    const struct definition *job = &session->view.signed_.definition;
+    origin->is_outdated |= stamp < seen_get(session->trust.seen, first_job);
+    origin->is_unproven |=
+        session->client.is_elsewhere || !node_id_equal(&origin->key, &session->signer.operator_->id) ||
+        clock_wall_ms() - stamp_wall_ms(stamp) > RECENT_MS || was_due_since(job, stamp_wall_ms(stamp)) ||
+        (repeat->old.stamp && repeat->old.incarnation != job->incarnation);
 }
 
 // Returns true if the agent may be passing off a run on named nodes as one that could run on any. That is so

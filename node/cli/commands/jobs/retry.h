@@ -38,8 +38,12 @@ void retry_deinit(struct repeat *repeat);
 // Requests the retry of `run`, whose job becomes the session's. `only` is the node of --on, or NULL.
 int retry_request(const struct command_line *line, struct repeat *repeat, const char *only) WARN_UNUSED;
 
-// Returns true if the agent may be passing off arguments or variables from `stamp` as those of a later run.
-bool retry_may_be_stale(const struct repeat *repeat, uint64_t stamp);
+// Adds the doubts about arguments or variables that `origin` has signed at `stamp`, for a manual run of the
+// job with the SEEN_MANUAL_RUN key `first_job`. They are as powerful as a command, and the agent chooses the
+// run. So only the user's own last manual run passes, through the local agent, and while no later run is
+// likely.
+void retry_doubt_overrides(const struct repeat *repeat, uint64_t first_job, uint64_t stamp,
+                           struct gate_origin *origin);
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
 // Puts the values of the old run's chain into the request.

@@ -163,11 +163,9 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
     const struct run_request *old = &signed_->request;
     struct gate_origin origin = gate_origin_of(trust, &signed_->signer_id, &signed_->id, PERMISSION_GRANTED);
     snprintf(origin.subject, sizeof origin.subject, "a manual run of %s", repeat->job);
-    const bool has_overrides = old->has_arguments || old->variable_count;
-    origin.is_unproven = has_overrides && retry_may_be_stale(repeat, old->stamp);
-    origin.is_outdated =
-        has_overrides &&
-        old->stamp < seen_get(trust->seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
+    if (old->has_arguments || old->variable_count)
+        retry_doubt_overrides(repeat, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name), old->stamp,
+                              &origin);
     for (size_t i = 0; i < old->argument_count; i++)
         buffer_add_format(&text, "  argument  %s\n", old->arguments[i]);
     for (size_t i = 0; i < old->variable_count; i++)

@@ -38,15 +38,11 @@ static int pass_set(struct repeat *repeat, const struct parameter_set *set, stru
     else
         origin = gate_origin_of(&session->trust, signer, &id,
                                 permission_check_at(log, signer, &request, clock_wall_ms()));
-    const struct run_request *old = &repeat->old; // see pass_overrides()
-    origin.is_outdated =
-        old->stamp && set->overridden.size &&
-        old->stamp < seen_get(session->trust.seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
-    origin.is_outdated |=
-        set->overridden.size && set->first_job &&
-        set->stamp <
-            seen_get(session->trust.seen, seen_key(SEEN_MANUAL_RUN, set->namespace_name, set->first_job));
-    origin.is_unproven = set->overridden.size && retry_may_be_stale(repeat, set->stamp);
+    if (set->overridden.size)
+        retry_doubt_overrides(repeat,
+                              seen_key(SEEN_MANUAL_RUN, set->namespace_name,
+                                       set->first_job ? set->first_job : repeat->old.name),
+                              set->stamp, &origin);
     // The set of a later step comes from that step's records, into which a node can copy any other.
     origin.is_unproven |= repeat->is_dependent && !parameters_are_for(set, &repeat->run->root);
     snprintf(origin.subject, sizeof origin.subject, "the parameter set of a run of %s", repeat->job);

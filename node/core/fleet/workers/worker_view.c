@@ -306,9 +306,11 @@ static void add_common(struct worker_views *views, struct view_set *set, struct 
 {
     const struct self *self = views->self;
     const struct definition *definition = table_definition(&self->table, row);
-    const size_t event_count = due_count_kind(definition, DEFINITION_EVENT) ? self->events.count : 0;
+    const size_t event_count =
+        table_job_is_runnable(row) && due_count_kind(definition, DEFINITION_EVENT) ? self->events.count : 0;
     add_row(set, row);
-    add_upstreams(views, set, definition);
+    if (table_job_is_runnable(row))
+        add_upstreams(views, set, definition);
     for (const struct table_run_request *request = NULL; (request = next_request(views, row, request));)
         if (!request->body.target_count)
             add(set, request->record->stamp, &request->record->id);
@@ -414,7 +416,8 @@ static bool version_allows(const struct self *self, const struct table_job *row,
             continue;
         table_record_definition(record, &arena, &definition);
         if (selects(&definition, worker) &&
-            (!event || (event->stamp <= until && listens_to(self, &definition, event))))
+            (!event || (event->stamp <= until && !table_record_is_denied(record) &&
+                        listens_to(self, &definition, event))))
             return true;
         until = record->stamp;
     }
@@ -438,7 +441,7 @@ struct view_set views_list_upstreams(struct worker_views *views, const struct di
     for (const struct view_job *job = NULL; (job = next_job(views, worker, job));)
         for (struct outlines_cursor at = {0};
              outlines_next_upstream(table, table_definition(table, job->row), &at);)
-            if (at.row->active)
+            if (at.row->active && table_job_is_runnable(job->row))
                 add(&set, at.row->active->stamp, &at.row->active->id);
     sort(&set);
     return set;

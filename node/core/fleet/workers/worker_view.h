@@ -6,6 +6,7 @@
 //   transient job counts only if such a request starts it;
 // - the secrets that those jobs use, and the events that can trigger them;
 // - the outlines of the jobs that they depend on (upstream_outlines.h).
+// A job whose signer lacks permission brings neither events nor outlines.
 // Every node also has the whole authority log. Another worker's proof is sent along with a record that it
 // signed.
 //

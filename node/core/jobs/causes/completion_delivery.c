@@ -25,17 +25,26 @@ struct holders {
     size_t count, capacity;
 };
 
+bool completions_may_go_to(const struct jobs *jobs, const struct job *job, const struct node_id *node)
+{
+    return !fleet_is_worker(jobs->fleet, node) ||
+           (job->row && table_job_is_runnable(job->row) && !job->spec.is_signer_expired);
+}
+
 // Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
 static void add_holders_of(struct trigger_sources *sources, const struct job *job, struct holders *holders)
 {
     struct node_id replicas[REPLICATION_HOLDER_MAX];
     size_t count = replication_find_holders(sources->ledger, job->name, replicas);
     for (size_t i = 0; i < count; i++)
-        SORTED_GET_NODE(holders->ids, holders->count, holders->capacity, &replicas[i]);
+        if (completions_may_go_to(sources->jobs, job, &replicas[i]))
+            SORTED_GET_NODE(holders->ids, holders->count, holders->capacity, &replicas[i]);
     for (const struct directory_node *node = NULL;
          job->spec.is_per_node && (node = directory_next(&sources->self->directory, node));)
         if (!node->is_revoked && fleet_is_counted(sources->fleet, &node->id) &&
-            jobs_runs_on(sources->jobs, job, &node->id) && !node_id_equal(&node->id, &sources->self->id))
+            jobs_runs_on(sources->jobs, job, &node->id) &&
+            completions_may_go_to(sources->jobs, job, &node->id) &&
+            !node_id_equal(&node->id, &sources->self->id))
             SORTED_GET_NODE(holders->ids, holders->count, holders->capacity, &node->id);
 }
 
@@ -166,6 +175,7 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
         if (job->spec.is_per_node && completions_is_wanted(sources, &store->downstreams[i], item) &&
             ended_ms > stamp_wall_ms(jobs_since(job, store->downstreams[i].trigger)) &&
             jobs_runs_on(sources->jobs, job, &node->id) &&
+            completions_may_go_to(sources->jobs, job, &node->id) &&
             ended_ms >= directory_node_labelled_ms(node, &jobs_definition(sources->jobs, job)->where) &&
             (!node->is_worker || allowed_workers(sources->jobs, job, ended_ms)))
             return true;

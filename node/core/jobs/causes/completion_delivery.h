@@ -10,6 +10,7 @@
 
 struct event_row;
 struct job;
+struct jobs;
 struct trigger_sources;
 
 // Offers a result or skip record written by this node to the owners and replicas of the jobs that depend on
@@ -29,6 +30,9 @@ void completions_resend(struct trigger_sources *sources, const struct event_row 
 // fingerprint of those nodes.
 uint64_t completions_hand_over(struct trigger_sources *sources, const struct job *job, struct bytes proof);
 
+// Returns false if `node` is a worker and the job's signer lacks permission: that job brings it no upstream
+// results.
+bool completions_may_go_to(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 // Returns true if the row, which has come from the node `from`, is an outcome that a worker brings to the
 // peers for the first time, and false if in doubt. Call before the row is applied.
 bool completions_is_first_upload(const struct trigger_sources *sources, const struct event_row *row,

@@ -5,6 +5,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/evidence.h"
@@ -80,8 +81,11 @@ static void offer_change(struct schedule *schedule, const struct job *job, const
                member_change_message_encode, &message);
 }
 
-static void offer_results(struct schedule *schedule, const struct node_id *owner, struct bytes proof)
+static void offer_results(struct schedule *schedule, const struct job *job, const struct node_id *owner,
+                          struct bytes proof)
 {
+    if (!completions_may_go_to(schedule->jobs, job, owner))
+        return;
     for (struct reader reader = reader_of(proof); reader.rest.size;) {
         struct event_row result = {0};
         (void)completions_read_proof(&reader, &result);
@@ -121,7 +125,7 @@ void backlog_review_row(struct schedule *schedule, const struct job *job, struct
     if (is_reviewed && row->kind == BACKLOG_MEMBER)
         offer_change(schedule, job, row);
     else if (is_reviewed && wall_ms - stamp_wall_ms(row->stamp) > OFFER_AGE_MS)
-        offer_results(schedule, &job->ownership.promised.node, row->proof);
+        offer_results(schedule, job, &job->ownership.promised.node, row->proof);
     // An offer is not acknowledged, and a member change has no other way to the owner
     const int64_t next_ms = row->kind == BACKLOG_MEMBER && wall_ms < row->expires_ms
                                 ? wall_ms + RECHECK_MS
