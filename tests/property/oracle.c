@@ -108,12 +108,21 @@ static bool is_signed_by_operator(const struct model *model, const struct fact *
     return !is_revoked(model) || listed->is_kept_by_revocation;
 }
 
+// On workers, a job follows only the namespaces of its key.
+static bool follows_others(const struct grant *grant, const struct fact *fact)
+{
+    return fact->kind == FACT_DEFINITION && fact->is_worker &&
+           !(has_bit(grant->namespaces, (unsigned)fact->event_namespace) &&
+             has_bit(grant->namespaces, (unsigned)namespace_of(fact->upstream)));
+}
+
 bool oracle_is_authorized(const struct model *model, const struct fact *fact)
 {
     const struct grant *grant = grant_at(model, model->head);
     return oracle_is_valid(model, fact) &&
            (fact->signer != RESTRICTED ||
-            (!is_revoked(model) && is_in_scope(grant, fact) && is_before_expiry(grant, fact->at_ms)));
+            (!is_revoked(model) && is_in_scope(grant, fact) && !follows_others(grant, fact) &&
+             is_before_expiry(grant, fact->at_ms)));
 }
 
 // Returns true if an operator's record may start a command now on a node with these labels.
