@@ -14,12 +14,12 @@
 #include "tests/fuzz/scratch.h"
 
 static char *inside;
-static bool allows_any_link;
+static bool is_signed;
 
 static bool unpack(struct bytes input, enum archive_policy policy, size_t step)
 {
     struct archive_target target = {
-        .directory = open(inside, O_RDONLY), .policy = policy, .allows_any_link = allows_any_link};
+        .directory = open(inside, O_RDONLY), .policy = policy, .is_signed = is_signed};
     for (size_t at = 0; at < input.size; at += step)
         archive_unpack(&target, bytes_of(input.data + at, MIN_OF(step, input.size - at)));
     const bool is_whole = archive_finish(&target);
@@ -29,7 +29,7 @@ static bool unpack(struct bytes input, enum archive_policy policy, size_t step)
 
 static int check_entry(const char *path, const struct stat *status, int type, struct FTW *place)
 {
-    AUTO_FREE char *resolved = allows_any_link && type == FTW_SL ? NULL : realpath(path, NULL);
+    AUTO_FREE char *resolved = is_signed && type == FTW_SL ? NULL : realpath(path, NULL);
     assert(!place->level || !resolved || text_starts_with(resolved, inside));
     assert(type != FTW_F || (S_ISREG(status->st_mode) && !(status->st_mode & (S_ISUID | S_ISGID))));
     return 0;
@@ -69,10 +69,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(is_replaced == is_whole);
     assert(is_kept == is_whole || geteuid() != 0); // only root can compare a file of any mode
     nftw(scratch_path("."), check_entry, 16, FTW_PHYS);
-    allows_any_link = true; // such links are made, but nothing is written through them
+    is_signed = true; // such links are made, but nothing is written through them
     (void)unpack(input, ARCHIVE_REPLACE, size);
     nftw(scratch_path("."), check_entry, 16, FTW_PHYS);
-    allows_any_link = false;
+    is_signed = false;
     check_manifest(input, is_whole);
     match_patterns(input);
     free(inside);

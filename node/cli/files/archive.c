@@ -331,11 +331,16 @@ static bool put_extent(struct packer *packer, uint64_t hole, size_t *size)
 
 static bool put_file(struct packer *packer, const struct item *item, int fd, const struct stat *before)
 {
-    const uint64_t end = choose_size(packer->source, (uint64_t)before->st_size);
+    const uint64_t length = (uint64_t)before->st_size;
+    if (packer->source->is_globs && length > CONTENT_SIZE_MAX - packer->source->sparse_bytes &&
+        is_sparse(packer, fd, length))
+        return omit(packer, item->path, TOO_SPARSE);
+    const uint64_t end = choose_size(packer->source, length);
     const bool has_holes = is_sparse(packer, fd, end);
     bool is_at_end;
     uint64_t at = 0;
     packer->source->needs_trees |= has_holes;
+    packer->source->sparse_bytes += has_holes ? end : 0;
     if (!put_header(packer, has_holes ? TYPE_SPARSE : TYPE_FILE, before->st_mode, bytes_of_text(item->name),
                     end))
         return false;
@@ -495,6 +500,7 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     CLEANUP(items_deinit) struct items items = {0};
     bool is_listed = true;
     source->entry_count = source->omitted_count = source->ignored_count = 0;
+    source->sparse_bytes = 0;
     source->error[0] = source->ignored[0] = '\0';
     ignore_add(&top, IGNORE_OPTION, source->excludes);
     struct ignore_rules contents = top;

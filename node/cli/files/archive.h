@@ -10,7 +10,8 @@
 //
 // The data of a file ('f') is its contents, and that of a link ('l') its target. A folder ('d') has none, and
 // its entries follow. A sparse file ('s') has its length as the data size, and as data the extents that add
-// up to that length, none of them empty.
+// up to that length, none of them empty. The sparse files that a node sends are at most CONTENT_SIZE_MAX long
+// in all, because a program that reads them gets every byte.
 //
 // A link is inner if its target is relative, has ".." only at its start, and stays in the tree, so that no
 // chain of such links leads out. Other links have mode 1, and like sparse files need FEATURES_TREES.
@@ -50,6 +51,7 @@ struct archive_source {
     size_t ignored_count;             // by IGNORE_GIT
     char ignored[ARCHIVE_ERROR_SIZE]; // the first paths of those
     size_t omitted_count;             // after a success, `error` describes the first of them
+    uint64_t sparse_bytes;            // the lengths of all sparse files
     size_t entry_count;               // 0 if nothing has matched
     char error[ARCHIVE_ERROR_SIZE];   // "PATH: cause"; empty if the consumer has failed
 };
@@ -76,7 +78,7 @@ struct archive_target {
     // NULL for all. If set, the sender is not trusted: any other entry is an error, and links are made last,
     // only if they lead to a file that this archive has delivered or to a folder that it has created.
     const struct expected_files *expected;
-    bool allows_any_link;           // for what an operator has signed; otherwise only inner links are valid
+    bool is_signed;                 // by an operator; allows any link, and sparse files of any length
     struct install_options options; // not for ARCHIVE_CREATE
     struct rename_batch *batch; // borrowed, and the caller commits it; with NULL, archive_finish() commits
     // Results

@@ -12,6 +12,7 @@ enum { TYPE_END = 0, TYPE_FILE = 'f', TYPE_FOLDER = 'd', TYPE_LINK = 'l', TYPE_S
 #define LINK_LEAVES "the link leads out of its folder"
 #define PATH_LEAVES "the path leads out of its folder"
 #define SPECIAL     "not a regular file, folder or link"
+#define TOO_SPARSE  "the sparse files exceed 64 GiB with their holes; pack them with `tar -S`"
 #define TOO_DEEP    "folders are nested more than 64 deep"
 
 static inline bool is_dots(const char *name)

@@ -28,9 +28,10 @@ struct archive_unpacker {
     uint8_t type;
     mode_t mode;
     uint64_t size_bytes;
-    uint64_t sparse_bytes;    // of a sparse file, after the current extent
-    int fd;                   // with ARCHIVE_CREATE, the file that is written, or -1
-    struct file_install file; // with the other policies
+    uint64_t sparse_bytes;     // of a sparse file, after the current extent
+    uint64_t all_sparse_bytes; // the lengths of all sparse files so far
+    int fd;                    // with ARCHIVE_CREATE, the file that is written, or -1
+    struct file_install file;  // with the other policies
     struct rename_batch *batch, own_batch;
     struct buffer path;      // see path_of()
     char top[NAME_MAX + 1];  // the name of the newest top entry before `rename`
@@ -172,6 +173,9 @@ static bool open_file(struct archive_target *target, const struct level *level)
 {
     struct archive_unpacker *unpacker = target->unpacker;
     unpacker->sparse_bytes = unpacker->type == TYPE_SPARSE ? unpacker->size_bytes : 0;
+    if (!target->is_signed && unpacker->sparse_bytes > CONTENT_SIZE_MAX - unpacker->all_sparse_bytes)
+        return fail(target, TOO_SPARSE);
+    unpacker->all_sparse_bytes += unpacker->sparse_bytes;
     expect(unpacker, AT_CONTENTS, unpacker->size_bytes - unpacker->sparse_bytes);
     if (target->policy == ARCHIVE_CREATE) {
         unpacker->fd =
@@ -272,7 +276,7 @@ static bool on_link(struct archive_target *target, const struct level *level, co
 {
     struct archive_unpacker *unpacker = target->unpacker;
     const size_t floor = target->rename != NULL; // a renamed entry is the whole destination
-    if (unpacker->depth < floor || !(target->allows_any_link || stays_within(text, unpacker->depth - floor)))
+    if (unpacker->depth < floor || !(target->is_signed || stays_within(text, unpacker->depth - floor)))
         return fail(target, LINK_LEAVES);
     if (!target->expected || target->options.is_dry || has_link(level, text))
         return make_link(target, level, text);

@@ -89,7 +89,7 @@ static int put(const char *folder, const char *path, char **words)
 {
     CLEANUP(copy_changes_deinit) struct copy_changes changes = {0};
     struct destination destination = {.path = path,
-                                      .target = {.policy = ARCHIVE_REPLACE, .allows_any_link = true},
+                                      .target = {.policy = ARCHIVE_REPLACE, .is_signed = true},
                                       .batch = {.changes = &changes, .keeps_order = true}};
     struct install_options *options = &destination.target.options;
     const char *home = getenv("HOME");

@@ -249,7 +249,7 @@ static void unpack_archive(const struct content_stream *stream, const char *fold
     struct archive_target target = {.policy = is_repair ? ARCHIVE_KEEP : ARCHIVE_CREATE,
                                     .directory =
                                         open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-    target.allows_any_link = strcmp(folder, ".") == 0; // attached files, as opposed to an upstream run's
+    target.is_signed = strcmp(folder, ".") == 0; // attached files, as opposed to an upstream run's
     if (target.directory < 0)
         fail_at(folder);
     if (!is_repair && files_space_bytes(target.directory) < stream->ref.size_bytes)

@@ -92,6 +92,10 @@ class ProjectFolders(ProjectCase):
         self.assertIn("Permission denied", self.sh('katydid cp --user nobody "a:$PWD/p/**/*.log" got/', 1))
         self.sh("ls got/{a,z}/x.log")
 
+    def test_a_huge_sparse_file_stays_on_its_node(self):
+        self.assertIn("p/b: the sparse files exceed", self.sh("truncate -s 33G p/{a,b}; echo 1 >p/c; katydid cp $U a:$PWD/p got", 1))
+        self.assertEqual(self.sh("cmp {p,got}/c; ls got").split(), ["a", "c"])
+
     def test_the_jobs_of_a_batch_share_one_upload(self):
         self.sh("for n in 1 2 3 4; do seq $n 200000 >p/f; seq 3000 | katydid submit $U --batch b$n --each-line - --attach p -- sleep 9m; done")
         self.node.stop()

@@ -299,6 +299,16 @@ static void holes_survive_a_late_difference(void **state)
     SHELL("cmp f out/f && test $(stat -c %b out/f) -lt 1000");
 }
 
+static void the_holes_from_a_node_are_limited(void **state)
+{
+    (void)state;
+    SHELL("truncate -s 33G a b");
+    PACK(PATHS("a", "b"));
+    assert_non_null(strstr(download("*", NULL), "b: the sparse files exceed"));
+    LISTS("a");
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE, .is_signed = true), "");
+}
+
 static void an_existing_file_survives_every_failure(void **state)
 {
     (void)state;
@@ -346,6 +356,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_confined_process_writes_only_in_its_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(holes_survive_a_late_difference, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_holes_from_a_node_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_existing_file_survives_every_failure, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
