@@ -129,6 +129,8 @@ static bool make_folder(struct archive_target *target, struct level *level)
 {
     struct archive_unpacker *unpacker = target->unpacker;
     if (target->options.is_dry && !file_exists(level->fd, level->name)) {
+        if (!check(target, safe_path_check_writable(level->fd)))
+            return false;
         unpacker->levels[++unpacker->depth] = (struct level){.fd = -1};
         copy_changes_add(unpacker->batch->changes, COPY_CREATED, path_of(unpacker));
         return expect(unpacker, AT_HEADER, HEADER_SIZE);
@@ -257,6 +259,8 @@ static bool make_link(struct archive_target *target, const struct level *level, 
     if (has_link(level, text))
         change = install_has_owner(&target->options, &old) ? COPY_UNCHANGED : COPY_PERMISSIONS;
     if (change == COPY_UNCHANGED || target->options.is_dry) {
+        if (change != COPY_UNCHANGED && !check(target, safe_path_check_writable(level->fd)))
+            return false;
         copy_changes_add(batch->changes, change, path);
         return true;
     }

@@ -139,8 +139,10 @@ static int start_writing(struct file_install *file, enum copy_change change)
     const char *temporary;
     if (file->old.st_mode && file->batch->must_be_new)
         return -EEXIST;
-    if (file->options->is_dry)
+    if (file->options->is_dry) {
+        RETURN_IF_ERROR(safe_path_check_writable(file->folder));
         return settle(file, change);
+    }
     RETURN_IF_ERROR(rename_batch_add(file->batch, file->folder, file->path, change, &temporary));
     file->state = INSTALL_WRITING;
     const mode_t mode = file->old_fd < 0 ? choose_mode(file, file->source_mode) : 0;

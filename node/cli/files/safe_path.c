@@ -53,6 +53,11 @@ bool safe_path_may_inherit(int folder, const struct stat *file)
            (fstat(folder, &parent) == 0 && (file->st_uid == parent.st_uid || !(parent.st_mode & S_IWGRP)));
 }
 
+int safe_path_check_writable(int folder)
+{
+    return folder < 0 || faccessat(folder, ".", W_OK | X_OK, 0) == 0 ? 0 : -errno;
+}
+
 int safe_path_distrust_link(int folder, const char *name)
 {
     const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = SENT_LINK_TIME_S}};
@@ -87,8 +92,10 @@ static bool enter(struct safe_path *path, int parent, const char *name)
 static bool make_folder(struct safe_path *path)
 {
     path->is_new = !file_exists(path->folder, path->name);
-    if (!path->is_new || path->creates == SAFE_PATH_NEVER)
+    if (!path->is_new)
         return true;
+    if (path->creates == SAFE_PATH_NEVER)
+        return safe_path_check_writable(path->folder) == 0 || fail(path, errno);
     if (mkdirat(path->folder, path->name, 0777) != 0 && errno != EEXIST)
         return fail(path, errno);
     if (path->creates == SAFE_PATH_UNSYNCED)

@@ -39,6 +39,8 @@ struct safe_path {
 // Open `name` with O_NOFOLLOW. Always close the path.
 bool safe_path_open(struct safe_path *path, const char *text) WARN_UNUSED;
 void safe_path_close(struct safe_path *path);
+// For dry runs: returns 0 if this user can add entries to `folder`, or if that is -1; otherwise -errno.
+int safe_path_check_writable(int folder) WARN_UNUSED;
 // Marks a link, by its mtime, as one that is never followed. Returns 0 or -errno.
 int safe_path_distrust_link(int folder, const char *name) WARN_UNUSED;
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this

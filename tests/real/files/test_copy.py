@@ -121,6 +121,12 @@ class Copy(Scratch):
         os.setxattr(self.to, "system.posix_acl_default", ACL)
         self.assertEqual(self.sh("katydid cp $U source/f a:$PWD/to >/dev/null; stat -c %a to/f").split(), ["640"])
 
+    @needs.root
+    def test_a_dry_run_finds_an_unwritable_destination(self):
+        self.sh("umask 022; mkdir to links; touch source/f; ln -s f links/l")
+        for source, to in ("source", "to/new/"), ("source", "to"), ("source/f", "to"), ("links/.", "to"):
+            self.assertIn("Permission denied", self.sh(f"katydid cp --user nobody --dry-run {source} a:$PWD/{to}", 1))
+
     def test_a_download_needs_few_descriptors(self):
         self.sh("mkdir source/{1..80}; touch source/{1..80}/f; ulimit -Sn 64; katydid cp $U a:$PWD/source to; diff -r source to")
 
