@@ -29,6 +29,11 @@ static void place_close(struct place *place)
     free(place->text);
 }
 
+static int set_owner(void *options, int folder)
+{
+    return install_set_owner(options, folder, "");
+}
+
 static int place_open(struct place *place, struct destination *destination, bool is_folder)
 {
     const char *path = destination->path, *subfolder = destination->subfolder;
@@ -42,6 +47,8 @@ static int place_open(struct place *place, struct destination *destination, bool
     place->path.creates = options->is_dry                              ? SAFE_PATH_NEVER
                           : rename_batch_is_large(&destination->batch) ? SAFE_PATH_UNSYNCED
                                                                        : SAFE_PATH_DURABLY;
+    place->path.on_created = set_owner;
+    place->path.context = &place->target.options;
     const bool is_safe = safe_path_open(&place->path, place->text);
     place->target.directory = is_safe ? openat(place->path.folder, ".", O_RDONLY | O_CLOEXEC) : -1;
     const char *cause = is_safe ? strerror(errno) : place->path.error;
@@ -49,9 +56,6 @@ static int place_open(struct place *place, struct destination *destination, bool
     safe_path_close(&place->path);
     if (place->target.directory < 0)
         return would_create ? COMMAND_DONE : print_failure("%s: %s", place->text, cause);
-    const int error = place->path.is_new ? install_set_owner(options, place->target.directory, "") : 0;
-    if (error)
-        return print_failure("%s: cannot set the owner: %s", place->text, strerror(-error));
     place->target.rename = strcmp(place->path.name, ".") == 0 ? NULL : place->path.name;
     rename_batch_handle_signals();
     return COMMAND_DONE;

@@ -167,6 +167,9 @@ static bool walk(struct safe_path *path, const char *text, bool is_link)
             return false;
         if (*text && strcmp(path->name, ".") != 0)
             return fail(path, file_exists(path->folder, path->name) ? ENOTDIR : ENOENT);
+        if (creates && path->is_new && path->on_created &&
+            (errno = -path->on_created(path->context, path->folder)))
+            return fail(path, errno);
     }
     return true;
 }

@@ -23,9 +23,11 @@ enum safe_path_use {
 };
 
 struct safe_path {
-    // The caller sets these two and zeroes the rest.
+    // The caller sets these and zeroes the rest.
     enum safe_path_use use;
     enum { SAFE_PATH_DURABLY, SAFE_PATH_UNSYNCED, SAFE_PATH_NEVER } creates;
+    int (*on_created)(void *context, int folder); // may be NULL; returns 0 or -errno
+    void *context;
 
     bool is_new;             // the last folder that was looked for did not exist
     int folder;              // owned; opened with O_PATH

@@ -107,7 +107,7 @@ class Copy(Scratch):
             self.assertEqual(self.sh("stat -c %a to/*").split(), ["600", "775"])
             self.assertEqual([len(self.copy("--mode", "440", "--owner", "nobody:7")) for _ in range(2)], [2, 0])
             self.assertEqual(self.sh("stat -c %a:%U:%g to/*").split(), 2 * ["440:nobody:7"])
-        self.sh("ln -s key source/link; katydid cp $U source a:$PWD/new/ --owner 7; test -z \"$(find new ! -uid 7)\"")
+        self.sh("ln -s key source/link; katydid cp $U source a:$PWD/new/a/b/ --owner 7; test -O .; test -z \"$(find new ! -uid 7)\"")
         self.assertIn("no user", self.sh("katydid cp $U source a:$PWD/to --owner no-such", 1))
         self.sh("katydid cp $U source a:$PWD/to --mode 4755", fleet.USAGE)
 
