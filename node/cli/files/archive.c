@@ -42,6 +42,7 @@ struct packer {
     uint8_t *block;                   // of BLOCK_SIZE bytes
     const struct ignore_rules *rules; // the excludes, for the paths and matches in the current folder
     size_t depth, floor;              // of the current folder, and of the one that links must not leave
+    size_t name_offset;               // where the stored path begins in a match of the current glob
 };
 
 static bool refuse(struct packer *packer, const char *path, const char *cause)
@@ -96,6 +97,7 @@ static bool is_left_out(struct archive_source *source, const struct ignore_rules
                         const struct item *item, bool is_folder)
 {
     const enum ignore_origin origin = ignore_match(rules, item->name, is_folder);
+    source->has_excluded |= origin == IGNORE_OPTION;
     if (origin == IGNORE_GIT && source->ignored_count++ <= IGNORED_NAMES_MAX) {
         const size_t size = strlen(source->ignored);
         snprintf(source->ignored + size, sizeof source->ignored - size, "%s%s", size ? ", " : "",
@@ -176,6 +178,23 @@ static const char *find_wildcard(const char *pattern)
 
 static bool expand(struct packer *packer, const char *pattern, const char *wildcard, struct items *items);
 
+// Returns true if a folder on the way to a glob's matches is excluded, or one of its parents.
+static bool is_excluded_folder(const struct packer *packer, const char *path)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    CLEANUP(items_deinit) struct items normal = {0};
+    struct ignore_rules rules = *packer->rules;
+    struct item *item = add_item(&normal, path);
+    rules.arena = &arena;
+    for (char *rest = item->path + strnlen(item->path, packer->name_offset); rest && *rest;) {
+        item->name = strsep(&rest, "/");
+        if (is_left_out(packer->source, &rules, item, true))
+            return true;
+        ignore_enter(&rules, item->name);
+    }
+    return false;
+}
+
 // Adds the matches of `rest`, which is empty or starts with a slash, below the literal `path`.
 static bool expand_below(struct packer *packer, const char *path, const char *rest, struct items *items)
 {
@@ -197,6 +216,8 @@ static bool expand(struct packer *packer, const char *pattern, const char *wildc
     CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_INSPECT};
     CLEANUP(items_deinit) struct items contents = {0};
     struct stat status;
+    if (*wildcard && packer->source->excludes && is_excluded_folder(packer, literal))
+        return true;
     if (!safe_path_open(&path, literal))
         return (errno != EPERM && (!*wildcard || errno == ENOENT || errno == ENOTDIR)) ||
                omit(packer, pattern, path.error);
@@ -234,17 +255,18 @@ static bool add_matches(struct packer *packer, const char *pattern, struct items
 {
     CLEANUP(items_deinit) struct items normal = {0};
     const size_t first = items->count;
-    if (!expand(packer, pattern, find_wildcard(pattern), items))
-        return false;
     const char *text = add_item(&normal, pattern)->path, *wildcard = text + strcspn(text, ARCHIVE_WILDCARDS);
     const bool is_named = !*find_wildcard(text);
     const char *kept = *text == '/' ? (const char *)memrchr(text, '/', (size_t)(wildcard - text)) + 1 : text;
     for (const char *mark = pattern, *end = pattern + strcspn(pattern, ARCHIVE_WILDCARDS);
          (mark = strstr(mark, "/./")) && mark < end; mark++)
         kept = text + strlen(text) - strlen(add_item(&normal, mark + 1)->path);
+    packer->name_offset = (size_t)(kept - text);
+    if (!expand(packer, pattern, find_wildcard(pattern), items))
+        return false;
     for (size_t i = first; i < items->count; i++) {
         struct item *item = &items->at[i];
-        item->name = item->path + (kept - text);
+        item->name = item->path + packer->name_offset;
         item->is_named = is_named;
         if (!stays_within(item->name, 0))
             return refuse(packer, item->path, PATH_LEAVES);
@@ -462,7 +484,7 @@ static bool put_group(struct packer *packer, int parent, struct item *items, siz
     struct packer inner = *packer;
     struct ignore_rules rules = *packer->rules;
     AUTO_FREE char *folder = print_new("%.*s", (int)size, items->name);
-    if (ignore_match(&rules, folder, true) == IGNORE_OPTION)
+    if (is_left_out(packer->source, &rules, &(struct item){.path = folder, .name = folder}, true))
         return true;
     ignore_enter(&rules, folder);
     inner.rules = &rules;
@@ -515,6 +537,9 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
         else
             add_item(&items, path)->is_named = true;
     }
-    return is_listed && consume(sink, bytes_of(&(uint8_t){VERSION}, 1)) &&
-           put_entries(&packer, AT_FDCWD, items.at, items.count);
+    if (!is_listed || !consume(sink, bytes_of(&(uint8_t){VERSION}, 1)) ||
+        !put_entries(&packer, AT_FDCWD, items.at, items.count))
+        return false;
+    return source->entry_count || source->omitted_count || !source->has_excluded ||
+           refuse(&packer, source->paths[0], "--exclude leaves nothing to send");
 }

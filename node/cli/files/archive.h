@@ -48,6 +48,7 @@ struct archive_source {
     bool undoes_umask;          // stores the modes that umask 022 would have given
     // Results
     bool needs_trees;                 // FEATURES_TREES
+    bool has_excluded;                // by `excludes`; it is an error if they leave nothing
     size_t ignored_count;             // by IGNORE_GIT
     char ignored[ARCHIVE_ERROR_SIZE]; // the first paths of those
     size_t omitted_count;             // after a success, `error` describes the first of them

@@ -91,10 +91,16 @@ class ProjectFolders(ProjectCase):
         self.sh("mkdir p/a p/z; mkdir -m 700 p/closed; mkdir -m 711 p/dark; touch p/{a,z}/x.log")
         self.assertIn("Permission denied", self.sh('katydid cp --user nobody "a:$PWD/p/**/*.log" got/', 1))
         self.sh("ls got/{a,z}/x.log")
+        self.sh('mv p/dark p/a; katydid cp --user nobody "a:$PWD/p/**/*.log" rest/ --exclude closed --exclude /a/dark/ --exclude p; diff -r got rest')
 
     def test_a_huge_sparse_file_stays_on_its_node(self):
         self.assertIn("p/b: the sparse files exceed", self.sh("truncate -s 33G p/{a,b}; echo 1 >p/c; katydid cp $U a:$PWD/p got", 1))
         self.assertEqual(self.sh("cmp {p,got}/c; ls got").split(), ["a", "c"])
+
+    def test_excluding_everything_is_an_error(self):
+        self.sh("touch p/{f,g}; katydid cp $U p/* a:$PWD/some --exclude f; test $(ls some) = g")
+        for operands in "p/f a:$PWD/to", "a:$PWD/p/f to":
+            self.assertIn("leaves nothing", self.sh(f"katydid cp $U {operands} --exclude f", 1))
 
     def test_the_jobs_of_a_batch_share_one_upload(self):
         self.sh("for n in 1 2 3 4; do seq $n 200000 >p/f; seq 3000 | katydid submit $U --batch b$n --each-line - --attach p -- sleep 9m; done")
