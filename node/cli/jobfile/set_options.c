@@ -147,6 +147,10 @@ static int change(const struct command_line *line, struct arena *arena, struct j
         remove_key(job, "args");
     if (!find_entry(job, "at") && !find_entry(changes, "at"))
         remove_key(job, "expires");
+    if (!find_entry(job, "attach") && !find_entry(changes, "attach")) {
+        remove_key(job, "exclude");
+        remove_key(job, "attach_ignored");
+    }
     for (size_t i = 0; i < changes->count; i++)
         RETURN_IF_ERROR(merge_key(arena, &changes->entries[i], job));
     return COMMAND_DONE;

@@ -68,6 +68,7 @@ class ProjectFolders(ProjectCase):
         (self.here / "j.yaml").write_text("katydid: 1\njobs:\n  j: {attach: p/., exclude: f, attach_ignored: yes, shell: test -e .git -a ! -e s/f}\n")
         self.sh("katydid apply $U j.yaml; touch p/new; katydid set j --attach p/.; katydid run j --wait")
         self.assertIn("--attach again", self.sh("katydid set j --exclude x", 1))
+        self.assertNotRegex(self.sh("katydid set j --unset attach >/dev/null; katydid export"), "attach|exclude")
 
     @needs.program("git")
     def test_a_worktree_has_the_rules_of_its_repository_and_user(self):
