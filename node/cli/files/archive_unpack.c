@@ -125,16 +125,46 @@ static void sweep(const struct archive_target *target, int folder)
         rename_batch_sweep(folder);
 }
 
+static bool is_expected(const struct archive_target *target, uint8_t type)
+{
+    if (!target->expected)
+        return true;
+    CLEANUP(buffer_deinit) struct buffer path = {0};
+    for (size_t i = 0; i <= target->unpacker->depth; i++)
+        buffer_add_format(&path, "%s/", i ? target->unpacker->levels[i].name : target->unpacker->top);
+    buffer_add_u8(&path, 0);
+    return expected_match(target->expected, (const char *)path.data) >= (type == TYPE_FOLDER ? EXPECTED_PARENT
+                                                                         : type == TYPE_LINK
+                                                                             ? EXPECTED_FOUND
+                                                                             : EXPECTED_NAMED);
+}
+
+// Returns true if the newest entry, a folder, replaces a file. The sender must be allowed to overwrite that
+// file, and as with rsync it must not be the destination itself.
+static bool replaces_file(const struct archive_target *target, const struct level *level)
+{
+    struct stat old;
+    if (target->policy != ARCHIVE_REPLACE || (target->rename && !target->unpacker->depth))
+        return false;
+    if (fstatat(level->fd, level->name, &old, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(old.st_mode))
+        return false;
+    return is_expected(target, TYPE_FILE) && !safe_path_is_planted(level->fd, &old) &&
+           !rename_batch_is_superseded(target->unpacker->batch, level->fd, level->name);
+}
+
 static bool make_folder(struct archive_target *target, struct level *level)
 {
     struct archive_unpacker *unpacker = target->unpacker;
-    if (target->options.is_dry && !file_exists(level->fd, level->name)) {
+    const enum copy_change change = replaces_file(target, level) ? COPY_UPDATED : COPY_CREATED;
+    if (target->options.is_dry && (change == COPY_UPDATED || !file_exists(level->fd, level->name))) {
         if (!check(target, safe_path_check_writable(level->fd)))
             return false;
         unpacker->levels[++unpacker->depth] = (struct level){.fd = -1};
-        copy_changes_add(unpacker->batch->changes, COPY_CREATED, path_of(unpacker));
+        copy_changes_add(unpacker->batch->changes, change, path_of(unpacker));
         return expect(unpacker, AT_HEADER, HEADER_SIZE);
     }
+    if (change == COPY_UPDATED && unlinkat(level->fd, level->name, 0) != 0)
+        return fail(target, strerror(errno));
     const bool is_new = mkdirat(level->fd, level->name, unpacker->mode | S_IRWXU) == 0;
     if (!is_new && errno != EEXIST)
         return fail(target, strerror(errno));
@@ -145,7 +175,7 @@ static bool make_folder(struct archive_target *target, struct level *level)
         return true;
     }
     note_delivered(target, level[1].fd);
-    copy_changes_add(unpacker->batch->changes, COPY_CREATED, path_of(unpacker));
+    copy_changes_add(unpacker->batch->changes, change, path_of(unpacker));
     return target->policy == ARCHIVE_CREATE ||
            (check(target, install_set_owner(&target->options, level[1].fd, "")) &&
             check(target, rename_batch_sync(unpacker->batch, level->fd)));
@@ -374,19 +404,6 @@ bool archive_starts_with(struct bytes start, const char *name)
     return bytes_equal(reader_bytes(&reader, name_size), bytes_of_text(name));
 }
 
-static bool is_expected(const struct archive_target *target)
-{
-    const uint8_t type = target->unpacker->type;
-    CLEANUP(buffer_deinit) struct buffer path = {0};
-    for (size_t i = 0; i <= target->unpacker->depth; i++)
-        buffer_add_format(&path, "%s/", i ? target->unpacker->levels[i].name : target->unpacker->top);
-    buffer_add_u8(&path, 0);
-    return expected_match(target->expected, (const char *)path.data) >= (type == TYPE_FOLDER ? EXPECTED_PARENT
-                                                                         : type == TYPE_LINK
-                                                                             ? EXPECTED_FOUND
-                                                                             : EXPECTED_NAMED);
-}
-
 static bool on_name(struct archive_target *target, struct level *level, const char *name)
 {
     struct archive_unpacker *unpacker = target->unpacker;
@@ -400,7 +417,7 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
         return fail(target, strerror(ENAMETOOLONG));
     if (is_dots(name) || strchr(name, '/'))
         return fail(target, PATH_LEAVES);
-    target->has_unexpected = target->expected && !is_expected(target);
+    target->has_unexpected = !is_expected(target, unpacker->type);
     if (target->has_unexpected)
         return fail(target, unpacker->type == TYPE_LINK ? "this link was not requested"
                                                         : "this file was not requested");

@@ -198,9 +198,11 @@ static void sync_disks(struct rename_batch *batch)
     }
 }
 
-static bool has_later_file(int folder, const char *name)
+bool rename_batch_is_superseded(const struct rename_batch *batch, int folder, const char *name)
 {
     struct stat status;
+    if (!batch->keeps_order)
+        return false;
     CLEANUP(file_close_fd) int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     return fd >= 0 && request_order_has_later_mark(fd) && fstat(fd, &status) == 0 &&
            !safe_path_is_planted(folder, &status);
@@ -211,7 +213,7 @@ static int put_in_place(struct rename_batch *batch, struct rename_entry *entry)
     const char *slash = strrchr(entry->path, '/'), *name = slash ? slash + 1 : entry->path;
     if (batch->must_be_new && file_exists(entry->folder, name))
         return -EEXIST;
-    if (batch->keeps_order && has_later_file(entry->folder, name))
+    if (rename_batch_is_superseded(batch, entry->folder, name))
         entry->change = COPY_SUPERSEDED;
     else if (renameat(entry->folder, entry->temporary, entry->folder, name) == 0)
         entry->temporary[0] = '\0';

@@ -38,6 +38,8 @@ int rename_batch_sync(struct rename_batch *batch, int fd) WARN_UNUSED;
 bool rename_batch_will_sync(const struct rename_batch *batch, dev_t device); // then that call is needless
 bool rename_batch_is_large(const struct rename_batch *batch);    // true once it syncs whole file systems
 unsigned rename_batch_percent(const struct rename_batch *batch); // how full it is; commit at 100
+// Returns true if the file `name` must stay because of `keeps_order`.
+bool rename_batch_is_superseded(const struct rename_batch *batch, int folder, const char *name);
 // Returns false if this or an earlier commit has failed. No temporary above `floor` remains.
 bool rename_batch_commit(struct rename_batch *batch);
 void rename_batch_deinit(struct rename_batch *batch); // drops what is not committed

@@ -127,6 +127,14 @@ class Copy(Scratch):
         for source, to in ("source", "to/new/"), ("source", "to"), ("source/f", "to"), ("links/.", "to"):
             self.assertIn("Permission denied", self.sh(f"katydid cp --user nobody --dry-run {source} a:$PWD/{to}", 1))
 
+    def test_a_folder_replaces_a_file(self):
+        write(self.source, {"d/f": b"new"})
+        changes = {"d/": "updated", "d/f": "created"}
+        for _ in self.directions():
+            write(self.to, {"d": b"old"})
+            self.assertEqual((self.copy("--dry-run"), read(self.to)), (changes, {"d": b"old"}))
+            self.assertEqual((self.copy(), read(self.to)), (changes, read(self.source)))
+
     def test_a_download_needs_few_descriptors(self):
         self.sh("mkdir source/{1..80}; touch source/{1..80}/f; ulimit -Sn 64; katydid cp $U a:$PWD/source to; diff -r source to")
 

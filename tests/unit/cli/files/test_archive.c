@@ -309,6 +309,17 @@ static void the_holes_from_a_node_are_limited(void **state)
     assert_string_equal(UNPACK(ARCHIVE_REPLACE, .is_signed = true), "");
 }
 
+static void a_folder_replaces_only_a_requested_file(void **state)
+{
+    (void)state;
+    SHELL(": >out/d");
+    PACK(PATHS("in/d"));
+    assert_non_null(strstr(download("**/f", NULL), "d: a file or link has the name"));
+    assert_non_null(strstr(download("d", "d"), "d: a file or link has the name"));
+    assert_non_null(strstr(UNPACK(ARCHIVE_KEEP), "d: a file or link has the name"));
+    assert_string_equal(download("d", NULL), "");
+}
+
 static void an_existing_file_survives_every_failure(void **state)
 {
     (void)state;
@@ -357,6 +368,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_confined_process_writes_only_in_its_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(holes_survive_a_late_difference, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_holes_from_a_node_are_limited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_folder_replaces_only_a_requested_file, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_existing_file_survives_every_failure, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
