@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/cli/files/destination.h"
+#include "node/cli/files/request_order.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/os/held_ports.h"
@@ -98,6 +99,8 @@ static int put(const char *folder, const char *path, char **words)
             RETURN_IF_ERROR(copy_step_read_mode(value, options));
         else if ((value = text_after(*words, "--owner=")))
             RETURN_IF_ERROR(copy_step_read_owner(value, options));
+        else if ((value = text_after(*words, COPY_STEP_ISSUED)))
+            request_order_set_own(value);
         else if (strcmp(*words, "--dry-run") == 0)
             options->is_dry = true;
         else if (strcmp(*words, "--json") == 0)

@@ -9,9 +9,16 @@
 
 enum { AHEAD_MS_MAX = 3600 * 1000 };
 
+static const char *own_time;
+
+void request_order_set_own(const char *time)
+{
+    own_time = time;
+}
+
 const char *request_order_own(void)
 {
-    const char *time = getenv("KATYDID_ROOT_DUE");
+    const char *time = own_time ? own_time : getenv("KATYDID_ROOT_DUE");
     return time ? time : "";
 }
 

@@ -9,6 +9,8 @@
 
 #define REQUEST_ORDER_ATTRIBUTE "user.katydid.requested"
 
+// Uses `time`, which is borrowed, instead of that of the request, which is signed only after the upload.
+void request_order_set_own(const char *time);
 const char *request_order_own(void); // returns this run's time, of less than INSTANT_TEXT_SIZE bytes, or ""
 // Returns true if `other`, a time that another run has stored, is later. A time far in the future does not
 // count.

@@ -135,6 +135,18 @@ class Copy(Scratch):
             self.assertEqual((self.copy("--dry-run"), read(self.to)), (changes, {"d": b"old"}))
             self.assertEqual((self.copy(), read(self.to)), (changes, read(self.source)))
 
+    @needs.program("strace")
+    def test_the_later_command_wins_over_a_slow_upload(self):
+        write(self.here, {"first": b"first", "second": b"second", "trace": b""})
+        hold = "strace", "-f", "-o", self.here / "trace", "-P", self.here / "first", "-e", "inject=pread64:signal=STOP:when=1"
+        with subprocess.Popen([*hold, *self.a.command("cp", *fleet.USER, self.here / "first", f"a:{self.to}")],
+                              env={**self.fleet.environment, "ASAN_OPTIONS": "detect_leaks=0"}) as first:
+            fleet.wait_until(lambda: "stopped by" in (self.here / "trace").read_text(), 60, "the upload is held")
+            second = subprocess.call(self.a.command("cp", *fleet.USER, self.here / "second", f"a:{self.to}"), env=self.fleet.environment)
+            command, = processes.children_of(first.pid)
+            fleet.wait_until(lambda: processes.send(command, signal.SIGCONT) or first.poll() is not None, 60, "the copy ends")
+        self.assertEqual((first.returncode, second, self.to.read_text()), (0, 0, "second"))
+
     def test_a_download_needs_few_descriptors(self):
         self.sh("mkdir source/{1..80}; touch source/{1..80}/f; ulimit -Sn 64; katydid cp $U a:$PWD/source to; diff -r source to")
 

@@ -73,6 +73,8 @@ static void say_command(struct change_text *out, const struct definition *job)
                          strcmp(job->argv[0], SPAWN_OWN_PROGRAM) == 0 &&
                          strcmp(job->argv[1], COPY_STEP_ARGUMENT) == 0;
     const bool is_download = is_copy && strcmp(job->argv[2], "put") != 0;
+    const bool has_time = is_copy && job->argument_count > 4 &&
+                          text_starts_with(job->argv[job->argument_count - 1], COPY_STEP_ISSUED);
     if (job->not_before_ms)
         SAY(out, "not before %s", time_of(job->not_before_ms).text);
     if (job->batch.count)
@@ -91,7 +93,7 @@ static void say_command(struct change_text *out, const struct definition *job)
     if (is_download) // its arguments do not decide what is sent
         say_words(out, "from ", job->files.collect, job->files.collect_count);
     else if (is_copy)
-        say_words(out, "to ", job->argv + 3, job->argument_count - 3);
+        say_words(out, "to ", job->argv + 3, job->argument_count - 3 - has_time);
     else
         say_words(out, "", job->argv, job->argument_count);
     if (channel_is(job))

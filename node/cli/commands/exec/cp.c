@@ -12,8 +12,9 @@
 #include "node/os/clock.h"
 #include "node/runner/exec/spawn.h"
 #include "proto/base/text.h"
+#include "proto/base/time_text.h"
 
-enum { PUT_OPTION_COUNT = 4 };
+enum { PUT_OPTION_COUNT = 5 };
 
 struct operand {
     const char *node; // NULL for a local path, "" for all matching nodes
@@ -170,6 +171,9 @@ static size_t write_put_options(const struct command_line *line, struct arena *a
         words[count++] = "--dry-run";
     if (result_is_json())
         words[count++] = "--json";
+    char now[INSTANT_TEXT_SIZE];
+    instant_print(clock_wall_ms(), now);
+    words[count++] = arena_text_format(arena, COPY_STEP_ISSUED "%s", now);
     return count;
 }
 
