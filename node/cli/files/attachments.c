@@ -9,6 +9,8 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
+#include "proto/record/features.h"
+#include "proto/record/transient_job.h"
 
 void attachments_deinit(struct attachments *attachments)
 {
@@ -145,16 +147,22 @@ int attachments_check_kept(const struct job_schema_job *job, const struct defini
                : refuse(files, "`content` names the old files; remove it from `attach` to read the paths");
 }
 
-// Returns why the session cannot upload, or NULL.
-static const char *find_obstacle(struct session *session)
+// Returns why the session cannot upload, or NULL. `kept` is NULL, or a job whose files must be replicated.
+static const char *find_obstacle(struct session *session, const struct definition *kept)
 {
-    bool is_worker = false;
+    const char *obstacle = NULL;
     if (session->client.remote || session->is_printing)
         return "HTTP and --print-records carry no files; run the command on a peer, or with --url ssh://PEER";
     client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
-    for (struct control_reply reply; client_next(&session->client, CONTROL_REPLY_MEMBER, &reply);)
-        is_worker |= reply.is.member.self && reply.is.member.is_worker;
-    return is_worker ? "this node is a worker; use a peer from `katydid members`" : NULL;
+    for (struct control_reply reply; client_next(&session->client, CONTROL_REPLY_MEMBER, &reply);) {
+        const struct control_member *node = &reply.is.member;
+        if (node->self && node->is_worker)
+            obstacle = "this node is a worker; use a peer from `katydid members`";
+        else if (node->self && kept && features_find_missing(&node->features, kept))
+            obstacle = "this node's agent is too old to keep the files of this job; run `katydid upgrade`, "
+                       "or use a newer peer";
+    }
+    return obstacle;
 }
 
 int attachments_draft(struct session *session, struct definition_files *files,
@@ -164,7 +172,7 @@ int attachments_draft(struct session *session, struct definition_files *files,
     struct progress_transfer transfer = {.activity = "storing"};
     const struct attachment draft = {.job = "main/draft.tmp0"}; // a name that has long expired
     struct content_stream stream = stream_of(&draft, &session->client, &transfer);
-    if (!files->source_count || find_obstacle(session))
+    if (!files->source_count || find_obstacle(session, NULL))
         return attachments_hash_from(files, *origin);
     struct archive_source source = source_of(files, origin->prefix, &arena);
     stream.seal = origin->seal;
@@ -229,7 +237,8 @@ int attachments_upload(struct attachments *attachments, struct session *session,
     name_join_job(definition->namespace_name, definition->name, attachment.job);
     // The jobs of a batch share one upload. Others may have different signers.
     if (!definition->batch.count || !FIND_BY(attachments->items, attachments->count, ref, &attachment.ref)) {
-        const char *obstacle = origin.has_draft ? NULL : find_obstacle(session);
+        const bool is_exec = transient_is_job(attachment.job) && !definition->batch.count;
+        const char *obstacle = origin.has_draft ? NULL : find_obstacle(session, is_exec ? NULL : definition);
         if (obstacle)
             return is_unchanged ? COMMAND_DONE : refuse(&definition->files, obstacle);
         RETURN_IF_ERROR(store(&attachment, &session->client, &definition->files, origin));

@@ -143,6 +143,7 @@ class MixedFolders(ProjectCase):
         self.begin(released.binary("1.1.0"))
         self.sh("mkdir p/d; echo one >p/d/f; ln -s d/f p/l")
         self.sh(f"{released.binary('1.1.0')} add j $U --attach p/. --spread all -- grep one l")
+        self.assertIn("too old", self.sh("truncate -s 3M holes; katydid add sparse $U --attach holes -- true", 1))
         self.node = self.fleet.join("b", self.node)
         fleet.wait_until(lambda: self.node.status()["members"]["alive"] == 2, 60, "both are alive")
         self.sh("until katydid show j; do sleep 0.2; done; katydid run j --wait")
