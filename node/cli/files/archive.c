@@ -54,8 +54,13 @@ static bool refuse(struct packer *packer, const char *path, const char *cause)
 // Like refuse(), where the archive stays well-formed. Returns true if the packing goes on.
 static bool omit(struct packer *packer, const char *path, const char *cause)
 {
+    const char *slash = strrchr(path, '/');
+    const size_t size = strlen(packer->source->error);
     if (!packer->source->omitted_count++)
         refuse(packer, path, cause);
+    else
+        snprintf(packer->source->error + size, ARCHIVE_ERROR_SIZE - size, "%s %s",
+                 packer->source->omitted_count == 2 ? "; also left out:" : ",", slash ? slash + 1 : path);
     return packer->source->may_omit;
 }
 

@@ -103,6 +103,13 @@ class ProjectFolders(ProjectCase):
         for operands in "p/f a:$PWD/to", "a:$PWD/p/f to":
             self.assertIn("leaves nothing", self.sh(f"katydid cp $U {operands} --exclude f", 1))
 
+    def test_a_venv_comes_back_without_its_interpreter(self):
+        self.sh("cd p; mkdir bin lib; touch bin/wheel lib/m; ln -s lib lib64; ln -s /bin/sh bin/python3; ln -s /bin/sh bin/sh; ln -s python3 bin/python")
+        said = self.sh("katydid cp $U a:$PWD/p got", 1)
+        self.assertRegex(said, "bin/python3: .*also left out: sh;")
+        self.assertIn("got/bin/python\n", said)
+        self.sh("test $(ls got/bin) = wheel; ls got/lib64/m")
+
     def test_the_jobs_of_a_batch_share_one_upload(self):
         self.sh("for n in 1 2 3 4; do seq $n 200000 >p/f; seq 3000 | katydid submit $U --batch b$n --each-line - --attach p -- sleep 9m; done")
         self.node.stop()
