@@ -393,9 +393,7 @@ static struct staged_copy *get_copy(struct staged_files *staged, const struct st
         struct staged_copy *copy = &staged->items[i];
         if (copy->state < COPY_INCOMPLETE || !hash_equal(&copy->wish.key, &wish->key))
             continue;
-        const bool is_shared = copy->is_lower || (!wish->is_exclusive && copy->state != COPY_CHANGED &&
-                                                  copy->state != COPY_OVERLAY);
-        if (!is_shared && is_in_use(staged, copy))
+        if (!copy->is_lower && is_in_use(staged, copy))
             continue;
         if (!best || copy->state > best->state || (copy->state == best->state && copy->helper.child))
             best = copy;

@@ -29,11 +29,10 @@ struct staged_files {
 };
 
 struct staged_wish {
-    struct hash key; // runs with the same key share a copy
+    struct hash key; // runs with the same key share a copy; without overlays, one after the other
     struct node_id signer;
     struct hash source; // stands for the nodes that upstream files come from; zero for attached files
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    bool is_exclusive;    // without overlays, they do so only one after the other
     bool expects_changes; // the run collects from it
     bool wants_copy;      // instead of an overlay
     bool is_single_use;   // no later run is expected

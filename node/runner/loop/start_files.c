@@ -92,15 +92,13 @@ static bool wants_copy(const struct definition *definition)
            (definition->argument_count && strcmp(definition->argv[0], SPAWN_OWN_PROGRAM) == 0);
 }
 
-// A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
-// run that works in its copy has it to itself.
+// A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it.
 static struct staged_wish wish_of(const struct check *check, enum files_folder folder,
                                   const struct files_task *sources)
 {
     const struct definition *definition = &check->definition;
     const bool works_there = folder == FILES_ATTACHED && environment_works_in_files(definition);
     struct staged_wish wish = {.signer = check->entry->signer,
-                               .is_exclusive = works_there,
                                .wants_copy = wants_copy(definition),
                                .expects_changes = works_there && definition->files.collect_count,
                                .is_single_use =
@@ -112,7 +110,6 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
     hasher_start(&hasher, folder == FILES_ATTACHED ? "katydid-staged-attached" : "katydid-staged-upstream");
     hasher_add(&hasher, &wish.signer, sizeof wish.signer);
     hasher_add_u64(&hasher, check->user.user);
-    hasher_add_u64(&hasher, wish.is_exclusive);
     hasher_add_u64(&hasher, wish.wants_copy);
     if (folder == FILES_ATTACHED) {
         hasher_add(&hasher, &definition->files.attached, sizeof definition->files.attached);

@@ -34,7 +34,7 @@ class BothWays:
     def hold(self, *options):
         """Starts a run that waits for release(). Returns its folder."""
         place = self.here / "open/place"
-        self.add("held", f"test ! -e out; ln -sfn $PWD {place}; until [ -e {self.here}/gate ]; do sleep .1; done; cat lib/code", *options)
+        self.add("held", f"cd $KATYDID_FILES; test ! -e out; ln -sfn $PWD {place}; until [ -e {self.here}/gate ]; do sleep .1; done; cat lib/code", *options)
         self.one.run("run", "held")
         fleet.wait_until(place.is_symlink, 60, "the run starts")
         return place.resolve()
@@ -57,6 +57,12 @@ class BothWays:
         (folder / "out/result").touch()
         self.release()
         self.assertEqual(self.output("held"), "lib/code\n")
+
+    def test_overlapping_runs_with_a_directory_share_nothing(self):
+        self.hold("--directory", "/")
+        self.add("a", "rm -r $KATYDID_FILES/lib", "--directory", "/")
+        self.output("a")
+        self.release()
 
     def test_nothing_stays_beside_the_folder(self):
         self.add("a", "mkdir ../build")

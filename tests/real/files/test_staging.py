@@ -113,12 +113,13 @@ class Staging(FilesCase):
         one.start()
         self.check_sharing(one)
 
-    def test_tasks_share_a_copy_unless_they_work_in_it(self):
+    def test_successive_tasks_use_one_copy(self):
         one = self.node_without_overlays()
         log = self.write("log", b"")
         tool = self.write("tool", f'#!/bin/sh\necho "$KATYDID_FILES" >> {log}; mkdir "$1" && touch "$1/$KATYDID_TASK"\n'.encode())
         submit = ("submit", *fleet.USER, "--wait", "--attach", tool, "--each-line", "-")
-        one.run(*submit, "--directory", self.fleet.folder, "--", "$KATYDID_FILES/tool", stdin="a\nb\nc\nd\n")
+        for line in "abcd":
+            one.run(*submit, "--directory", self.fleet.folder, "--", "$KATYDID_FILES/tool", stdin=line)
         self.assertEqual(len(set(pathlib.Path(log).read_text(encoding="utf-8").split())), 1)
         one.run(*submit, "--collect", "out/*", "--", "./tool", stdin="out\n" * 4)
 
