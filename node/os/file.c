@@ -4,11 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "node/os/clock.h"
 
 int file_read(int file, size_t size_max, struct buffer *out)
 {
@@ -152,14 +155,23 @@ int file_write_zeroes(int fd, uint64_t from, uint64_t to)
     return error;
 }
 
-static int remove_tree(int parent, const char *name, unsigned depth)
+// Each level takes a descriptor, so a folder below `depth` levels moves up into `top`, and the result is
+// -EAGAIN. A name that ends with "/." (EINVAL) is only emptied.
+static int remove_tree(int top, int parent, const char *name, unsigned depth)
 {
     if (unlinkat(parent, name, 0) == 0 || unlinkat(parent, name, AT_REMOVEDIR) == 0 || errno == ENOENT)
         return 0;
-    if (!depth || (errno != ENOTEMPTY && errno != EEXIST && errno != EACCES))
+    if (errno != ENOTEMPTY && errno != EEXIST && errno != EACCES && errno != EINVAL)
         return -errno;
     if (geteuid() != 0)
         (void)!fchmodat(parent, name, 0700, AT_SYMLINK_NOFOLLOW);
+    if (!depth) {
+        char moved[32];
+        unsigned long long number;
+        clock_entropy(&number, sizeof number);
+        snprintf(moved, sizeof moved, "%llx", number);
+        return renameat(parent, name, top, moved) == 0 ? -EAGAIN : -errno;
+    }
     const int descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
     if (!folder)
@@ -168,7 +180,7 @@ static int remove_tree(int parent, const char *name, unsigned depth)
     for (const struct dirent *entry; (entry = readdir(folder));) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        const int outcome = remove_tree(descriptor, entry->d_name, depth - 1);
+        const int outcome = remove_tree(top < 0 ? descriptor : top, descriptor, entry->d_name, depth - 1);
         error = error ? error : outcome;
     }
     closedir(folder);
@@ -177,5 +189,8 @@ static int remove_tree(int parent, const char *name, unsigned depth)
 
 int file_remove_tree(int parent, const char *name)
 {
-    return remove_tree(parent, name, 512); // each level takes a descriptor
+    int error;
+    while ((error = remove_tree(-1, parent, name, 512)) == -EAGAIN)
+        continue;
+    return error;
 }

@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <grp.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -455,6 +457,22 @@ static void finish(struct client *client, const char *key_word, const char *excl
             excludes, words + GLOBS, count - GLOBS);
 }
 
+// Opens a folder that only root can reach, becomes its owner, and returns a path that still leads there. The
+// saved id stays root's until this process is undumpable again, so the owner can never trace it.
+static const char *become_owner(const char *folder)
+{
+    static struct print_text path;
+    struct stat owner;
+    const int fd = open(folder, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &owner) != 0 || (owner.st_uid && setgroups(0, NULL) != 0) ||
+        setgid(owner.st_gid) != 0 || setresuid(owner.st_uid, owner.st_uid, 0) != 0 ||
+        prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0 || setresuid(owner.st_uid, owner.st_uid, owner.st_uid) != 0)
+        fail_at(folder);
+    prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); // a change of user resets it
+    path = print_format("/proc/self/fd/%d/.", fd);
+    return path.text;
+}
+
 _Noreturn void files_process_main(void)
 {
     struct client client = {.directory = (char[]){""}, .socket = STDOUT_FILENO, .wait = await_reply};
@@ -468,6 +486,10 @@ _Noreturn void files_process_main(void)
     buffer_add_u8(&input, 0);
     for (size_t at = 0; at + 1 < input.size && count < COUNT_OF(words); at += strlen(words[count++]) + 1)
         words[count] = (const char *)input.data + at;
+    if (count > 2 && strcmp(words[0], "hidden") == 0) {
+        memmove(words, words + 1, --count * sizeof *words);
+        words[1] = become_owner(words[1]);
+    }
     if (count > 1 && strcmp(words[0], "stage") == 0)
         stage(&client, words[1], words + 2, count - 2);
     else if (count > FILES_FOLDER_COUNT && strcmp(words[0], "finish") == 0)

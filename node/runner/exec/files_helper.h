@@ -8,6 +8,7 @@
 //     finish TREE TREE JOB HOME DIRECTORY [GLOB]...       fingerprints the trees, unless "", and collects
 //     seal KEY EXCLUDES TREE TREE JOB ...                 the same, and encrypts what it collects
 //     clear FOLDER                                        removes a copy
+//     hidden stage|clear FOLDER ...                       starts as root, and becomes the owner of FOLDER
 //
 // KEY is a pair key (proto/record/sealed_files.h) in hex, or "". A hot upgrade passes `finish` and `seal` on.
 #ifndef NODE_RUNNER_EXEC_FILES_HELPER_H

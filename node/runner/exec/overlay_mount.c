@@ -40,7 +40,6 @@ bool overlay_is_usable(void)
            own.st_ino == parent.st_ino && !has_own_root();
 }
 
-// Refuses a mount point, since a user can mount FUSE on any folder of theirs.
 static int open_folder(int directory, const char *path)
 {
     const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,

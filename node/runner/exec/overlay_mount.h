@@ -2,6 +2,9 @@
 //
 // A mount covers the folder that holds its own changes. That folder is root's, so nobody else can move
 // anything into it. All paths are relative to `directory`, and only root may be able to rename their parts.
+//
+// The kernel reads the lower folder with root's rights, so no user may ever be able to open it: neither
+// before the mount nor after the unmount, since descriptors outlast both.
 #ifndef NODE_RUNNER_EXEC_OVERLAY_MOUNT_H
 #define NODE_RUNNER_EXEC_OVERLAY_MOUNT_H
 

@@ -18,7 +18,7 @@
 #include "node/runner/sandbox/network_child_supervisor.h"
 
 #define FOLDER "files"
-#define LOWER  FOLDER "/lower"
+#define LOWER  FOLDER "/lower" // only root can enter it; see overlay_mount.h
 
 enum {
     // Helpers at a time and per user
@@ -59,7 +59,7 @@ struct staged_copy {
 };
 
 struct copy_name {
-    char text[sizeof FOLDER "//" + 4 * sizeof(struct run_id)];
+    char text[sizeof LOWER "//" + 4 * sizeof(struct run_id)];
 };
 
 static struct copy_name name_in(const char *folder, const struct run_id *id)
@@ -74,6 +74,11 @@ static struct copy_name name_of(const struct run_id *id)
     return name_in(FOLDER, id);
 }
 
+static struct copy_name place_of(const struct staged_copy *copy)
+{
+    return name_in(copy->is_lower ? LOWER : FOLDER, &copy->id);
+}
+
 static int move(const struct staged_files *staged, const struct run_id *id, const char *from, const char *to)
 {
     return renameat(staged->directory, name_in(from, id).text, staged->directory, name_in(to, id).text) == 0
@@ -81,7 +86,7 @@ static int move(const struct staged_files *staged, const struct run_id *id, cons
                : -errno;
 }
 
-static struct staged_path folder_of(const struct staged_files *staged, const struct run_id *copy)
+static struct staged_path folder_of(const struct staged_files *staged, struct copy_name name)
 {
     struct staged_path path = {""};
     char link[32];
@@ -89,7 +94,7 @@ static struct staged_path folder_of(const struct staged_files *staged, const str
     const ssize_t size =
         readlink(link, path.text, sizeof path.text - sizeof(struct copy_name) - sizeof "/" FILES_TREE);
     if (size > 0)
-        snprintf(path.text + size, sizeof(struct copy_name) + 1, "/%s", name_of(copy).text);
+        snprintf(path.text + size, sizeof(struct copy_name) + 1, "/%s", name.text);
     return path;
 }
 
@@ -97,7 +102,7 @@ struct staged_path staged_path(const struct staged_files *staged, const struct r
 {
     if (run_id_equal(copy, &(struct run_id){{0}}))
         return (struct staged_path){""};
-    struct staged_path path = folder_of(staged, copy);
+    struct staged_path path = folder_of(staged, name_of(copy));
     memcpy(path.text + strlen(path.text), "/" FILES_TREE, sizeof "/" FILES_TREE);
     return path;
 }
@@ -155,14 +160,16 @@ static void start_helper(struct staged_files *staged, struct staged_copy *copy, 
                          const struct files_task *sources)
 {
     CLEANUP(files_task_deinit) struct files_task task = {0};
+    if (copy->is_lower)
+        files_task_add(&task, "hidden");
     files_task_add(&task, sources ? "stage" : "clear");
-    files_task_add(&task, folder_of(staged, &copy->id).text);
+    files_task_add(&task, folder_of(staged, place_of(copy)).text);
     if (sources) {
         buffer_add(&task.words, sources->words.data, sources->words.size);
         buffer_add(&task.grants, sources->grants.data, sources->grants.size);
     }
     copy->user = user->user;
-    files_helper_start(&copy->helper, &staged->launcher, user, &task);
+    files_helper_start(&copy->helper, &staged->launcher, copy->is_lower ? &(struct account){0} : user, &task);
 }
 
 // --- reclaiming ---
@@ -210,18 +217,14 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
         struct stat status;
         if (copy->state != COPY_DISCARDED || copy->helper.child || is_in_use(staged, copy))
             continue;
-        if (copy->is_lower)
-            copy->is_lower = move(staged, &copy->id, LOWER, FOLDER) == -ENOSPC;
-        if (copy->is_lower)
-            continue;
-        overlay_unmount(staged->directory, name_of(&copy->id).text);
-        if (unlinkat(staged->directory, name_of(&copy->id).text, AT_REMOVEDIR) == 0 ||
-            fstatat(staged->directory, name_of(&copy->id).text, &status, AT_SYMLINK_NOFOLLOW) != 0) {
+        overlay_unmount(staged->directory, place_of(copy).text);
+        if (unlinkat(staged->directory, place_of(copy).text, AT_REMOVEDIR) == 0 ||
+            fstatat(staged->directory, place_of(copy).text, &status, AT_SYMLINK_NOFOLLOW) != 0) {
             *copy = staged->items[--staged->count];
         } else if (now_ms >= copy->remove_ms && count_removers(staged, status.st_uid) < HELPER_COUNT) {
             if (copy->remove_ms)
                 process_log(EFFECT_WARNING, "cannot remove %s as its owner; remove it by hand",
-                            folder_of(staged, &copy->id).text);
+                            folder_of(staged, place_of(copy)).text);
             copy->remove_ms = now_ms + INCOMPLETE_MS;
             start_helper(staged, copy, &(struct account){.user = status.st_uid, .group = status.st_gid},
                          NULL);
@@ -341,7 +344,7 @@ static void apply_report(struct staged_files *staged, struct staged_copy *copy,
     default:
         if (copy->restore_ms) { // a run has left something that its user cannot undo
             process_log(EFFECT_INFO, "cannot repair %s: %s; unpacking a new copy",
-                        folder_of(staged, &copy->id).text, report->detail);
+                        folder_of(staged, place_of(copy)).text, report->detail);
             copy->state = COPY_DISCARDED;
         }
         copy->problem = reason_make(REASON_FILES_NOT_UNPACKED, report->detail);
@@ -368,18 +371,20 @@ static void on_change(void *context, const struct children_entry *child)
         child_send(staged->launcher.network, &(struct frame){.kind = FRAME_FILES_READY});
 }
 
-static struct reason make_folder(const struct staged_files *staged, const struct run_id *id,
+static struct reason make_folder(const struct staged_files *staged, const struct staged_copy *copy,
                                  const struct account *user)
 {
     const bool is_root = geteuid() == 0;
     (void)mkdirat(staged->directory, FOLDER, 0711);
     (void)!fchmodat(staged->directory, FOLDER, 0711, 0); // whatever the umask is
-    if ((mkdirat(staged->directory, name_of(id).text, 0700) != 0 && errno != EEXIST) ||
+    if (copy->is_lower)
+        (void)mkdirat(staged->directory, LOWER, 0700);
+    if ((mkdirat(staged->directory, place_of(copy).text, 0700) != 0 && errno != EEXIST) ||
         (is_root &&
-         fchownat(staged->directory, name_of(id).text, user->user, user->group, AT_SYMLINK_NOFOLLOW) != 0))
+         fchownat(staged->directory, place_of(copy).text, user->user, user->group, AT_SYMLINK_NOFOLLOW) != 0))
         return errno == ENOSPC || errno == ENOENT ? reason_make(REASON_FILES_NO_SPACE)
                                                   : reason_make(REASON_FILES_NOT_UNPACKED, strerror(errno));
-    if (is_root && !script_file_has_trusted_parents(folder_of(staged, id).text))
+    if (is_root && !script_file_has_trusted_parents(folder_of(staged, place_of(copy)).text))
         return reason_make(REASON_FILES_NOT_UNPACKED,
                            "a user other than root can rename a folder above the agent's directory");
     return (struct reason){0};
@@ -399,26 +404,20 @@ static struct staged_copy *get_copy(struct staged_files *staged, const struct st
             best = copy;
     }
     if (!best) {
-        best = add_copy(staged, (struct staged_copy){.state = COPY_INCOMPLETE});
+        best = add_copy(staged, (struct staged_copy){.state = COPY_INCOMPLETE,
+                                                     .is_lower = staged->may_mount && !wish->wants_copy});
         randombytes_buf(&best->id, sizeof best->id);
     }
     return best;
 }
 
-static int mount_overlay(const struct staged_files *staged, struct staged_copy *copy,
+static int mount_overlay(const struct staged_files *staged, const struct staged_copy *copy,
                          const struct run_id *overlay, const struct account *user)
 {
-    if (!copy->is_lower) {
-        if (mkdirat(staged->directory, LOWER, 0700) != 0 && errno != EEXIST)
-            return -errno;
-        if (move(staged, &copy->id, FOLDER, LOWER) != 0)
-            return -errno;
-        copy->is_lower = true;
-    }
     // FOLDER may be a mount point.
     CLEANUP(file_close_fd) int folder = openat(staged->directory, FOLDER, O_PATH | O_CLOEXEC);
-    return overlay_mount(folder, name_of(overlay).text + sizeof FOLDER,
-                         name_in(LOWER, &copy->id).text + sizeof FOLDER, user);
+    return overlay_mount(folder, name_of(overlay).text + sizeof FOLDER, place_of(copy).text + sizeof FOLDER,
+                         user);
 }
 
 // Answers with a new overlay of a complete copy. If the first mount fails, runs get the copy itself.
@@ -429,15 +428,15 @@ static struct staged_answer add_overlay(struct staged_files *staged, struct stag
         .id = copy->id, .state = COPY_DISCARDED, .wish = copy->wish, .wanted_ms = copy->wanted_ms};
     struct staged_answer answer = {.state = STAGED_READY, .copy = copy->id};
     randombytes_buf(overlay.id.b + RUN_ID_SIZE / 2, RUN_ID_SIZE / 2);
-    const bool is_first = !copy->is_lower;
+    const bool is_first = copy->state == COPY_FRESH;
     const int error = mount_overlay(staged, copy, &overlay.id, user);
     copy->state = COPY_USED;
     if (!error) {
         overlay.state = COPY_OVERLAY;
         answer.copy = overlay.id;
-    } else if (is_first && (!copy->is_lower || move(staged, &copy->id, LOWER, FOLDER) == 0)) {
+    } else if (is_first && move(staged, &copy->id, LOWER, FOLDER) == 0) {
         copy->is_lower = false;
-        staged->may_mount = error == -ENOSPC || error == -EBUSY || error == -EXDEV; // a user can cause these
+        staged->may_mount = error == -ENOSPC;
         process_log(EFFECT_INFO, "cannot mount an overlay: %s; runs get copies of their files",
                     strerror(-error));
     } else {
@@ -460,7 +459,7 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         copy->state = COPY_INCOMPLETE;
         copy->restore_ms = now_ms;
     }
-    if (copy->is_lower || (copy->state == COPY_FRESH && staged->may_mount && !wish->wants_copy))
+    if (copy->is_lower && copy->state != COPY_INCOMPLETE)
         return add_overlay(staged, copy, user);
     if (copy->state != COPY_INCOMPLETE)
         return (struct staged_answer){.state = STAGED_READY, .copy = copy->id};
@@ -469,7 +468,7 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         copy->answered_ms = 0;
     }
     if (!copy->problem.packed[0] && !copy->helper.child && may_unpack(staged, user->user, wish)) {
-        copy->problem = make_folder(staged, &copy->id, user);
+        copy->problem = make_folder(staged, copy, user);
         if (!copy->problem.packed[0])
             start_helper(staged, copy, user, sources);
     }

@@ -1,4 +1,5 @@
 # test_run_folder.py - what a run leaves in its folder neither reaches nor blocks another run, with overlays and without.
+import ctypes
 import os
 import pathlib
 import subprocess
@@ -99,6 +100,25 @@ class Overlays(BothWays, fleet_case.FleetCase):
         self.release()
         self.await_removal()
         fleet.wait_until(lambda: len(os.listdir(self.files / "lower")) == 1, 60, "the old tree is removed")
+
+    def test_a_lower_folder_is_never_where_its_user_can_open_it(self):
+        self.files.mkdir(exist_ok=True)
+        libc, created_or_moved = ctypes.CDLL(None), 0x1c0
+        watch = libc.inotify_init()
+        self.addCleanup(os.close, watch)
+        libc.inotify_add_watch(watch, bytes(self.files), created_or_moved)
+        self.add("a", "test -O model")
+        self.output("a")
+        lower, = (self.files / "lower").iterdir()
+        self.assertEqual((lower.parent.owner(), lower.parent.stat().st_mode & 0o777), ("root", 0o700))
+        self.one.run("restart")
+        fleet.wait_until(lambda: not lower.exists(), 60, "the tree is removed")
+        self.assertNotIn(lower.name.encode(), os.read(watch, 65536))
+
+    def test_a_deep_tree_is_removed(self):
+        self.add("a", f"mkdir -p {'d/' * 600}")
+        self.output("a")
+        self.await_removal()
 
     def test_root_follows_no_link_or_mount_of_a_run(self):
         subprocess.run(["mount", "--bind", self.here / "app", self.hold() / "lib"], check=True)
