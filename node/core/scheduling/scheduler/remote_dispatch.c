@@ -6,6 +6,7 @@
 #include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/paths.h"
 #include "node/core/fleet/transport/table_sync.h"
+#include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/upstream_proof.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/executor_placement.h"
@@ -87,7 +88,8 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
     const struct attempts_key key = remote_dispatch_key_of(item);
     const struct message_dispatch message = {kind, item->tries >= REMOTE_DISPATCH_TRIES, item->since_ms,
                                              item->claim, item->tries};
-    if (run_kind_of_key(&key) == RUN_EVENT && item->tries <= REMOTE_DISPATCH_TRIES)
+    if (run_kind_of_key(&key) == RUN_EVENT && item->tries <= REMOTE_DISPATCH_TRIES &&
+        completions_may_go_to(schedule->jobs, job, &item->claim.executor))
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
         item->tries <= REMOTE_DISPATCH_TRIES)
