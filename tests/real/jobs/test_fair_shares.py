@@ -100,7 +100,7 @@ class Shares(fleet_case.FleetCase):
         self.apply(["event: lab/go, rate: 1"] * 8)
         for _ in range(7):
             node.run("emit", "lab/go")
-        self.expect("key guest", "the disk for waiting runs")
+        self.expect("job lab/j0", "the disk for waiting runs")
         self.assertIn("waiting runs", node.run("emit", "lab/go", *self.guest, status=fleet.FAILED).stderr)
         self.assertFalse(node.ended(None, "missed"))
         for _ in range(7):
@@ -112,6 +112,29 @@ class Shares(fleet_case.FleetCase):
         self.assertFalse(node.ended("own", "missed"))
         node.run("rm", "lab/*")
         self.assertNotIn("waiting runs", self.status())
+
+    def check_only_the_listener_is_held_back(self):
+        self.expect("job lab/j0", "the disk")
+        self.assertNotIn("key guest has used up its share of the disk", self.status())
+        self.node.run("emit", "lab/calm", *self.guest)
+        fleet.wait_until(lambda: self.node.ended("lab/j1", "ok"), 60, "the key's other job runs")
+
+    def test_waiting_runs_that_others_cause(self):
+        self.start("--store-size", "256K")
+        self.apply(["event: main/go, rate: 1", "event: lab/calm"])
+        for _ in range(50):
+            self.node.run("emit", "go")
+        self.check_only_the_listener_is_held_back()
+
+    def test_finished_runs_that_others_cause(self):
+        self.start("--store-size", "4M")
+        self.apply(["event: main/go, rate: 600", "event: lab/calm"] + ["event: main/go, rate: 600"] * 4)
+        for count in range(1, 31):
+            self.node.run("emit", "go", "--data", os.urandom(1900).hex())
+            fleet.wait_until(lambda: len(self.node.ended(None)) == 5 * count, 60, "no run waits")
+        self.node.stop()
+        self.node.start("--store-size", "512K")
+        self.check_only_the_listener_is_held_back()
 
     def test_disk_of_finished_runs(self):
         self.start("--store-size", "1M")

@@ -1,6 +1,7 @@
 #include "node/core/jobs/causes/backlog_share.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "crdt/fair_share.h"
 #include "crdt/job_table.h"
@@ -25,13 +26,39 @@ static bool counts(const struct backlogs *backlogs, const struct job *job, const
            (row->kind == BACKLOG_EVENT || row->kind == BACKLOG_MEMBER || row->kind == BACKLOG_UPSTREAM);
 }
 
-bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key,
+// Returns the account in `pinned` that itemizes a job of the key or, for "", its removed jobs.
+static struct share_owner item_of(const struct node_id *key, const char *job)
+{
+    struct share_owner item = {*key, SHARE_RELEASED};
+    const struct hash hash = hash_tagged("katydid-pinned-job", bytes_of_text(job));
+    memcpy(&item.id, &hash, sizeof item.id / 2);
+    return item;
+}
+
+static uint64_t pinned_bytes(const struct backlogs *backlogs, const struct node_id *key, const char *job)
+{
+    const struct share_owner item = item_of(key, job);
+    return share_used(&backlogs->pinned.shares, &item.id).bytes;
+}
+
+static bool fills(const struct share_accounts *accounts, const struct node_id *key, uint64_t job_bytes,
+                  uint64_t budget_bytes)
+{
+    const struct share_amount used = share_used(accounts, key); // counts jobs
+    return job_bytes * used.count >= MIN_OF(used.bytes, budget_bytes) &&
+           share_is_used_up(accounts, key, (struct share_amount){.bytes = budget_bytes});
+}
+
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const struct job *job,
                            enum backlog_share_level level)
 {
-    const uint64_t part_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16;
-    return share_is_used_up(&backlogs->shares, key, (struct share_amount){.bytes = part_bytes * level}) ||
-           share_is_used_up(&backlogs->pinned.shares, key,
-                            (struct share_amount){.bytes = 4 * part_bytes * level});
+    const uint64_t budget_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16 * level;
+    if (job && job->backlog && fills(&backlogs->shares, key, job->backlog->charge.used.bytes, budget_bytes))
+        return true;
+    return backlogs->pinned.shares.count &&
+           fills(&backlogs->pinned.shares, key,
+                 pinned_bytes(backlogs, key, "") + (job ? pinned_bytes(backlogs, key, job->name) : 0),
+                 4 * budget_bytes);
 }
 
 void backlog_share_charge(struct backlogs *backlogs, struct job *job)
@@ -39,7 +66,7 @@ void backlog_share_charge(struct backlogs *backlogs, struct job *job)
     struct share_account *charge = &job->backlog->charge;
     if (charge->used.bytes)
         share_release(&backlogs->shares, &charge->owner.id, charge->used);
-    *charge = (struct share_account){.owner = {job->spec.signer, SHARE_RESTRICTED}};
+    *charge = (struct share_account){.owner = {job->spec.signer, SHARE_RESTRICTED}, .used.count = 1};
     for (size_t i = 0; i < job->backlog->lane_count; i++) {
         const struct backlog_lane *lane = &job->backlog->lanes[i];
         if (counts(backlogs, job, &lane->edge))
@@ -55,7 +82,7 @@ bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, const struc
     if (lane->count + lane->tail_count < 2 || !counts(backlogs, job, &lane->edge))
         return false;
     backlog_share_charge(backlogs, job);
-    return backlog_share_reaches(backlogs, &job->spec.signer, BACKLOG_SHARE_EXCEEDED);
+    return backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_EXCEEDED);
 }
 
 bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row)
@@ -65,11 +92,11 @@ bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const str
         return false;
     if (job->backlog)
         backlog_share_charge(backlogs, job);
-    if (!backlog_share_reaches(backlogs, &job->spec.signer, BACKLOG_SHARE_CEILING))
+    if (!backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_CEILING))
         return false;
     if (self->now_ms >= backlogs->report_ms) {
         struct reason reason = reason_make(REASON_LOG_BACKLOG_FULL);
-        reason_append(&reason, share_explain_key(&SHARE_BACKLOG, &self->authority, &job->spec.signer).packed);
+        reason_append(&reason, share_explain(&SHARE_BACKLOG, "job", job->name).packed);
         event_log_announce(self, EFFECT_WARNING, job, NULL, reason.packed);
         backlogs->report_ms = self->now_ms + REPORT_MS;
     }
@@ -119,7 +146,7 @@ static void on_pinned_row(const struct disk_read *read, const struct event_row *
     struct backlogs *backlogs = read->context;
     const struct self *self = backlogs->jobs->self;
     struct reader list = reader_of(row->is.list);
-    const struct share_amount amount = {.bytes = reader_u64(&list)};
+    const struct share_amount amount = {.count = 1, .bytes = reader_u64(&list)};
     char name[NAME_JOB_SIZE];
     snprintf(name, sizeof name, "%.*s", (int)list.rest.size, (const char *)list.rest.data);
     const struct table_job *job = table_find_named(&self->table, name);
@@ -128,8 +155,11 @@ static void on_pinned_row(const struct disk_read *read, const struct event_row *
     const struct share_owner owner = {table_record_signer(job->active ? job->active : job->records),
                                       SHARE_RESTRICTED};
     const struct scope *scope = permission_find_scope(&self->authority, &owner.id);
-    if (scope && scope_trigger_limit(scope))
-        share_charge(&backlogs->pinned.counted, &owner, amount);
+    if (!scope || !scope_trigger_limit(scope))
+        return;
+    const struct share_owner item = item_of(&owner.id, job->active ? name : "");
+    share_charge(&backlogs->pinned.counted, &owner, amount);
+    share_charge(&backlogs->pinned.counted, &item, amount);
 }
 
 static timer_callback count_pinned;
@@ -143,8 +173,8 @@ static void on_pinned_done(const struct disk_read *read)
     backlogs->pinned.counted = (struct share_accounts){0};
     backlogs->pinned.is_counting = false;
     for (size_t i = 0; i < backlogs->pinned.shares.count; i++)
-        if (backlog_share_reaches(backlogs, &backlogs->pinned.shares.items[i].owner.id,
-                                  BACKLOG_SHARE_USED_UP))
+        if (share_is_used_up(&backlogs->pinned.shares, &backlogs->pinned.shares.items[i].owner.id,
+                             (struct share_amount){.bytes = 4 * (self->store_space.size_max_bytes / 16)}))
             timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + PINNED_RECOUNT_MS,
                         count_pinned, backlogs);
 }

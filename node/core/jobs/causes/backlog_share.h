@@ -5,18 +5,22 @@
 //
 // The record of an event's run cannot be pruned until the event expires. Once the history no longer fits,
 // such records have a share too, with four times the budget.
+//
+// Others can cause the runs of a job, so a full share holds back only the jobs that take at least an equal
+// part of it.
 #ifndef NODE_CORE_JOBS_CAUSES_BACKLOG_SHARE_H
 #define NODE_CORE_JOBS_CAUSES_BACKLOG_SHARE_H
 
 #include "node/core/jobs/causes/backlog.h"
 
 enum backlog_share_level {      // the value is the key's budget, in sixteenths of `--store-size`
-    BACKLOG_SHARE_USED_UP = 1,  // its `emit` is refused, and `status` names it
-    BACKLOG_SHARE_EXCEEDED = 2, // its oldest runs are recorded as missed, at its pace
+    BACKLOG_SHARE_USED_UP = 1,  // its `emit` for the job is refused, and `status` names the job
+    BACKLOG_SHARE_EXCEEDED = 2, // the job's oldest runs are recorded as missed, at its pace
     BACKLOG_SHARE_CEILING = 4,  // further rows are refused, which the event log reports
 };
 
-bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key,
+// Returns true if `job` of `key` is held back. With NULL, if all are, for the records of removed jobs.
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const struct job *job,
                            enum backlog_share_level level);
 // Returns true if the lane's first row must make way. Its last one never does.
 bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, const struct backlog_lane *lane);

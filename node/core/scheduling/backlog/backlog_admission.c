@@ -125,12 +125,10 @@ static struct decision expire(const struct pass *pass, const struct backlog_row 
 static struct decision wait_or_shed(const struct pass *pass, const struct backlog_row *row,
                                     enum reason_code wait)
 {
-    const struct self *self = pass->schedule->self;
     if (!schedule_can_claim(pass->schedule, pass->job) ||
         !backlog_share_sheds(&pass->schedule->backlogs, pass->job, pass->lane))
         return waits(wait);
-    return close_row(pass, row, LEDGER_MISSED,
-                     share_explain_key(&SHARE_BACKLOG, &self->authority, &pass->job->spec.signer).packed);
+    return close_row(pass, row, LEDGER_MISSED, share_explain(&SHARE_BACKLOG, "job", pass->job->name).packed);
 }
 
 // The run and its downstream jobs must not wait for a drained node, so the task gets a provisional record at

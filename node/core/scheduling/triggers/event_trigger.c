@@ -20,6 +20,7 @@
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 #include "proto/record/authority_records.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
@@ -147,6 +148,24 @@ const struct name_index *event_trigger_listeners(struct schedule *schedule)
     return &events->index;
 }
 
+// Returns true if the event would add to what fills its signer's share of the disk.
+static bool feeds_full_job(struct schedule *schedule, const struct envelope *envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct event_record event;
+    char name[NAME_JOB_SIZE];
+    if (event_record_decode(envelope->body, &arena, &event))
+        return false;
+    name_join_job(event.namespace_name, event.name, name);
+    NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), name) {
+        const struct job *job = schedule->jobs->by_index[k];
+        if (node_id_equal(&job->spec.signer, &envelope->signer) &&
+            backlog_share_reaches(&schedule->backlogs, &envelope->signer, job, BACKLOG_SHARE_USED_UP))
+            return true;
+    }
+    return backlog_share_reaches(&schedule->backlogs, &envelope->signer, NULL, BACKLOG_SHARE_USED_UP);
+}
+
 int event_trigger_add(struct schedule *schedule, const struct envelope *envelope, enum ingest_origin origin,
                       struct ingest_result *result)
 {
@@ -156,8 +175,7 @@ int event_trigger_add(struct schedule *schedule, const struct envelope *envelope
         result->text = SHARE_PACE.refusal;
         return INGEST_REFUSED;
     }
-    if (origin == INGEST_CLIENT &&
-        backlog_share_reaches(&schedule->backlogs, &envelope->signer, BACKLOG_SHARE_USED_UP)) {
+    if (origin == INGEST_CLIENT && feeds_full_job(schedule, envelope)) {
         result->text = SHARE_BACKLOG.refusal;
         return INGEST_REFUSED;
     }
