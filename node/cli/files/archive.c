@@ -13,6 +13,7 @@
 
 #include "node/cli/files/archive_format.h"
 #include "node/cli/files/safe_path.h"
+#include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 
@@ -39,6 +40,7 @@ struct packer {
     struct archive_source *source;
     content_stream_consumer *consume;
     void *sink;
+    const struct sudo_caller *caller; // see struct safe_path
     uint8_t *block;                   // of BLOCK_SIZE bytes
     const struct ignore_rules *rules; // the excludes, for the paths and matches in the current folder
     size_t depth, floor;              // of the current folder, and of the one that links must not leave
@@ -157,11 +159,9 @@ static bool check_rules(struct packer *packer, const char *path, int error)
 static bool add_contents_of(struct packer *packer, const char *text, struct ignore_rules *rules,
                             struct items *items)
 {
-    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ, .folder = -1};
-    if (packer->source->is_globs && !safe_path_open(&path, text))
+    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ, .caller = packer->caller};
+    if (!safe_path_open(&path, text))
         return refuse(packer, text, path.error);
-    if (!packer->source->is_globs && (path.folder = open(text, O_PATH | O_CLOEXEC)) < 0)
-        return refuse(packer, text, strerror(errno));
     if (rules && !(check_rules(packer, text, ignore_read_parents(rules, text)) &&
                    check_rules(packer, text, ignore_read(rules, path.folder))))
         return false;
@@ -429,10 +429,9 @@ static bool read_rules(struct packer *packer, const struct item *item, int folde
 // link has no effect.
 static bool put_item(struct packer *packer, const struct item *item, int parent, const char *path)
 {
-    const bool follows = parent == AT_FDCWD && item->is_named;
     struct ignore_rules rules = *(item->rules ? item->rules : packer->rules);
     struct stat status = {.st_mode = (mode_t)DTTOIF(item->type)};
-    if (item->type == DT_UNKNOWN && fstatat(parent, path, &status, follows ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
+    if (item->type == DT_UNKNOWN && fstatat(parent, path, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return omit_unreadable(packer, item);
     if (!item->rules && is_left_out(packer->source, &rules, item, S_ISDIR(status.st_mode)))
         return true;
@@ -441,7 +440,7 @@ static bool put_item(struct packer *packer, const struct item *item, int parent,
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
         return omit(packer, item->path, SPECIAL);
     CLEANUP(file_close_fd)
-    int fd = openat(parent, path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (follows ? 0 : O_NOFOLLOW));
+    int fd = openat(parent, path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0 || fstat(fd, &status) != 0)
         return omit_unreadable(packer, item);
     if (!read_rules(packer, item, S_ISDIR(status.st_mode) ? fd : -1, &rules))
@@ -464,7 +463,8 @@ static bool put_item(struct packer *packer, const struct item *item, int parent,
 static bool put_match(struct packer *packer, const struct item *item)
 {
     CLEANUP(safe_path_close)
-    struct safe_path path = {.use = item->is_named ? SAFE_PATH_READ : SAFE_PATH_INSPECT};
+    struct safe_path path = {.use = item->is_named ? SAFE_PATH_READ : SAFE_PATH_INSPECT,
+                             .caller = packer->caller};
     if (safe_path_open(&path, item->path))
         return put_item(packer, item, path.folder, path.name);
     return errno == ENOENT ? omit_unreadable(packer, item) : omit(packer, item->path, path.error);
@@ -481,10 +481,7 @@ static bool put_group(struct packer *packer, int parent, struct item *items, siz
             if (!bytes_equal(bytes_of_text(items->path),
                              bytes_of(items[i].path, (size_t)(items[i].name - items[i].path) + size)))
                 return refuse(packer, items[i].path, "another of the paths has the same name");
-        if (parent != AT_FDCWD)
-            return put_item(packer, items, parent, items->name);
-        return packer->source->is_globs ? put_match(packer, items)
-                                        : put_item(packer, items, AT_FDCWD, items->path);
+        return parent == AT_FDCWD ? put_match(packer, items) : put_item(packer, items, parent, items->name);
     }
     struct packer inner = *packer;
     struct ignore_rules rules = *packer->rules;
@@ -522,6 +519,7 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     struct packer packer = {.source = source,
                             .consume = consume,
                             .sink = sink,
+                            .caller = source->is_globs ? NULL : sudo_find_caller(),
                             .block = arena_alloc(&arena, BLOCK_SIZE, 1),
                             .rules = &top};
     CLEANUP(items_deinit) struct items items = {0};

@@ -31,12 +31,12 @@ enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 // A path is stored under its last component; if that is "." or "..", the folder's contents are stored. A
 // match of a glob keeps its path, except for what precedes the last "/./" before its first wildcard (as with
 // rsync --relative) or, in an absolute glob, the component with that wildcard. Links that are named are
-// followed; links that are found are stored, but with globs only inner ones. A component "**" stands for any
-// number of folders that are neither hidden nor links.
+// followed if safe_path.h allows; links that are found are stored, but with globs only inner ones. A
+// component "**" stands for any number of folders that are neither hidden nor links.
 struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
-    bool is_globs; // a pattern without matches is not an error; matches are opened by safe_path.h
+    bool is_globs; // a pattern without matches is not an error
     bool may_omit; // for files in use: leaves out the entries that cannot be opened or stored, and lets files
                    // grow
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may

@@ -5,11 +5,13 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/cli/files/archive_format.h"
 #include "node/cli/files/safe_path.h"
+#include "node/cli/output/print.h"
 #include "node/os/file.h"
 
 static const char MALFORMED[] = "the archive is malformed",
@@ -34,13 +36,15 @@ struct archive_unpacker {
     struct file_install file;  // with the other policies
     struct rename_batch *batch, own_batch;
     struct buffer path;      // see path_of()
-    char top[NAME_MAX + 1];  // the name of the newest top entry before `rename`
+    bool is_all_new;         // the typed destination is a folder that this archive has created
+    bool has_renamed;        // an ignore file
     struct buffer delivered; // of a download: a struct file_id for each file and each new folder
     struct buffer links;     // of a download, yet to be made: path | NUL | target | NUL
     size_t depth;
     struct level {
         int fd;                  // in a dry run, -1 for a new folder
         char name[NAME_MAX + 1]; // of the newest entry
+        char sent[NAME_MAX + 1]; // its name in the archive
     } levels[ARCHIVE_DEPTH_MAX + 1];
 };
 
@@ -131,7 +135,7 @@ static bool is_expected(const struct archive_target *target, uint8_t type)
         return true;
     CLEANUP(buffer_deinit) struct buffer path = {0};
     for (size_t i = 0; i <= target->unpacker->depth; i++)
-        buffer_add_format(&path, "%s/", i ? target->unpacker->levels[i].name : target->unpacker->top);
+        buffer_add_format(&path, "%s/", target->unpacker->levels[i].sent);
     buffer_add_u8(&path, 0);
     return expected_match(target->expected, (const char *)path.data) >= (type == TYPE_FOLDER ? EXPECTED_PARENT
                                                                          : type == TYPE_LINK
@@ -156,9 +160,11 @@ static bool make_folder(struct archive_target *target, struct level *level)
 {
     struct archive_unpacker *unpacker = target->unpacker;
     const enum copy_change change = replaces_file(target, level) ? COPY_UPDATED : COPY_CREATED;
+    const bool is_destination = target->rename && !unpacker->depth;
     if (target->options.is_dry && (change == COPY_UPDATED || !file_exists(level->fd, level->name))) {
         if (!check(target, safe_path_check_writable(level->fd)))
             return false;
+        unpacker->is_all_new |= is_destination;
         unpacker->levels[++unpacker->depth] = (struct level){.fd = -1};
         copy_changes_add(unpacker->batch->changes, change, path_of(unpacker));
         return expect(unpacker, AT_HEADER, HEADER_SIZE);
@@ -174,6 +180,7 @@ static bool make_folder(struct archive_target *target, struct level *level)
         sweep(target, level[1].fd);
         return true;
     }
+    unpacker->is_all_new |= is_destination;
     note_delivered(target, level[1].fd);
     copy_changes_add(unpacker->batch->changes, change, path_of(unpacker));
     return target->policy == ARCHIVE_CREATE ||
@@ -268,12 +275,14 @@ static bool has_link(const struct level *level, const char *text)
     return readlinkat(level->fd, level->name, old, sizeof old - 1) > 0 && strcmp(old, text) == 0;
 }
 
-// Anyone who could write to the sender's folder may have chosen where a link leads.
+// Anyone who could write to the sender's folder may have chosen where a link leads. Only in a folder that
+// holds nothing else does an inner link lead to what was sent.
 static bool create_link(struct archive_target *target, int folder, const char *name, const char *text)
 {
-    const bool leaves = target->unpacker->mode || !stays_within(text, target->unpacker->depth);
+    const bool is_harmless = target->policy == ARCHIVE_CREATE && !target->unpacker->mode &&
+                             stays_within(text, target->unpacker->depth);
     return check(target, symlinkat(text, folder, name) == 0 ? 0 : -errno) &&
-           (!leaves || check(target, safe_path_distrust_link(folder, name)));
+           (is_harmless || check(target, safe_path_distrust_link(folder, name)));
 }
 
 static bool make_link(struct archive_target *target, const struct level *level, const char *text)
@@ -404,15 +413,30 @@ bool archive_starts_with(struct bytes start, const char *name)
     return bytes_equal(reader_bytes(&reader, name_size), bytes_of_text(name));
 }
 
+// A download must not decide what a later upload leaves out. Some file systems ignore the case.
+static void rename_ignore_file(struct archive_unpacker *unpacker, struct level *level)
+{
+    if (strcasecmp(level->sent, ".git") != 0 && strcasecmp(level->sent, ".gitignore") != 0 &&
+        strcasecmp(level->sent, ".katydidignore") != 0)
+        return;
+    snprintf(level->name, sizeof level->name, "%.20s.downloaded", level->sent);
+    if (!unpacker->has_renamed)
+        print_notice(
+            "%s: each .git, .gitignore and .katydidignore gets this suffix, because they decide what "
+            "--attach sends; rename those that you trust",
+            path_of(unpacker));
+    unpacker->has_renamed = true;
+}
+
 static bool on_name(struct archive_target *target, struct level *level, const char *name)
 {
     struct archive_unpacker *unpacker = target->unpacker;
-    if (!unpacker->depth)
-        snprintf(unpacker->top, sizeof unpacker->top, "%s", name);
-    if (target->rename && !unpacker->depth)
-        name = target->rename; // a second entry is then out of order
-    if (strcmp(level->name, name) >= 0)
+    const bool is_typed = target->rename && !unpacker->depth;
+    if (is_typed ? level->name[0] != '\0' : strcmp(level->sent, name) >= 0)
         return fail(target, MALFORMED);
+    snprintf(level->sent, sizeof level->sent, "%s", name);
+    if (is_typed)
+        name = target->rename;
     if (snprintf(level->name, sizeof level->name, "%s", name) > NAME_MAX)
         return fail(target, strerror(ENAMETOOLONG));
     if (is_dots(name) || strchr(name, '/'))
@@ -421,6 +445,8 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
     if (target->has_unexpected)
         return fail(target, unpacker->type == TYPE_LINK ? "this link was not requested"
                                                         : "this file was not requested");
+    if (target->expected && !is_typed && !unpacker->is_all_new)
+        rename_ignore_file(unpacker, level);
     switch (unpacker->type) {
     case TYPE_FILE:
     case TYPE_SPARSE:

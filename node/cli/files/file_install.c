@@ -16,7 +16,8 @@
 #include "proto/base/text.h"
 
 // These attributes vouch for the old contents.
-#define NOT_INHERITED "security.capability,security.ima,security.evm," REQUEST_ORDER_ATTRIBUTE
+#define NOT_INHERITED                                                                                        \
+    "security.capability,security.ima,security.evm," REQUEST_ORDER_ATTRIBUTE "," REQUEST_ORDER_ROOT_ATTRIBUTE
 
 enum { BLOCK_BYTES = 64 * 1024, FLUSH_BYTES = 8 * 1024 * 1024 };
 
@@ -231,6 +232,8 @@ int install_finish(struct file_install *file)
     if (file->has_holes && ftruncate(file->new_fd, (off_t)file->size_bytes) != 0)
         return -errno;
     RETURN_IF_ERROR(set_permissions(file));
+    if (file->batch->keeps_order && !safe_path_is_private(file->new_fd))
+        (void)request_order_mark(file->new_fd);
     RETURN_IF_ERROR(rename_batch_sync(file->batch, file->new_fd));
     const int copy = fcntl(file->new_fd, F_DUPFD_CLOEXEC, 0);
     if (copy < 0 || close(copy) != 0) // NFS reports a full disk only now

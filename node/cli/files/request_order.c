@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/os/clock.h"
 
 enum { AHEAD_MS_MAX = 3600 * 1000 };
@@ -35,12 +36,14 @@ bool request_order_is_later(const char *other)
 int request_order_mark(int fd)
 {
     const char *own = request_order_own();
+    if (!safe_path_is_private(fd)) // on ext4, a second attribute takes a block
+        (void)fsetxattr(fd, REQUEST_ORDER_ROOT_ATTRIBUTE, own, strlen(own), 0);
     return fsetxattr(fd, REQUEST_ORDER_ATTRIBUTE, own, strlen(own), 0) == 0 ? 0 : -errno;
 }
 
 bool request_order_has_later_mark(int fd)
 {
     char other[INSTANT_TEXT_SIZE] = "";
-    return fgetxattr(fd, REQUEST_ORDER_ATTRIBUTE, other, sizeof other - 1) > 0 &&
-           request_order_is_later(other);
+    const char *name = safe_path_is_private(fd) ? REQUEST_ORDER_ATTRIBUTE : REQUEST_ORDER_ROOT_ATTRIBUTE;
+    return fgetxattr(fd, name, other, sizeof other - 1) > 0 && request_order_is_later(other);
 }

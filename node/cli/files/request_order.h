@@ -7,7 +7,10 @@
 
 #include "proto/base/time_text.h"
 
-#define REQUEST_ORDER_ATTRIBUTE "user.katydid.requested"
+// Whoever can write to a file can set the first, so it counts only on private files. Only root has the
+// second.
+#define REQUEST_ORDER_ATTRIBUTE      "user.katydid.requested"
+#define REQUEST_ORDER_ROOT_ATTRIBUTE "trusted.katydid.requested"
 
 // Uses `time`, which is borrowed, instead of that of the request, which is signed only after the upload.
 void request_order_set_own(const char *time);

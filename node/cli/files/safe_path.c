@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/vfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "node/os/file.h"
@@ -44,6 +45,13 @@ bool safe_path_is_planted(int folder, const struct stat *entry)
     if (fstat(folder, &parent) != 0)
         return true;
     return parent.st_mode & (S_ISVTX | S_IWOTH) && (is_hard_link || entry->st_uid != parent.st_uid);
+}
+
+bool safe_path_is_private(int fd)
+{
+    struct stat file;
+    return fstat(fd, &file) == 0 && !is_shared(&file) &&
+           !(file.st_mode & S_IWGRP && fgetxattr(fd, "system.posix_acl_access", NULL, 0) > 0);
 }
 
 bool safe_path_may_inherit(int folder, const struct stat *file)
@@ -124,14 +132,25 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
         return fail(path, errno);
     if (!is_trusted(status->st_uid) || path->is_exposed)
         return refuse(path, "another user controls this link; name its target, or act as that user");
-    if (status->st_mtime == SENT_LINK_TIME_S)
-        return refuse(path,
-                      "this link came with sent files and leads out of them; name its target, or remove it");
     if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
         return enter(path, path->folder, path->name) || walk(path, target, true);
     if (path->use == SAFE_PATH_DOWNLOAD && *target != '/' && status->st_uid == geteuid() && !is_top(&parent))
         return refuse(path, "an earlier download may have made this link; name its target, or remove it");
+    if (status->st_mtime == SENT_LINK_TIME_S)
+        return refuse(path, "this link came with sent files; name its target, or remove it");
     return walk(path, target, true);
+}
+
+// Like fstat(), but what belongs to the caller of sudo appears as root's.
+static bool inspect(const struct safe_path *path, int fd, struct stat *status)
+{
+    if (fstat(fd, status) != 0)
+        return false;
+    if (path->caller && status->st_uid == path->caller->user)
+        status->st_uid = 0;
+    if (path->caller && status->st_gid == path->caller->group)
+        status->st_gid = 0;
+    return true;
 }
 
 // Enters `name` if it is or leads to a folder.
@@ -139,7 +158,7 @@ static bool step(struct safe_path *path, bool follows)
 {
     CLEANUP(file_close_fd) int fd = openat(path->folder, path->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     struct stat status, parent;
-    if (fd < 0 || fstat(fd, &status) != 0 || fstat(path->folder, &parent) != 0)
+    if (fd < 0 || !inspect(path, fd, &status) || !inspect(path, path->folder, &parent))
         return errno == ENOENT || fail(path, errno);
     path->is_exposed |= is_movable(&parent, &status);
     if (S_ISLNK(status.st_mode))
@@ -177,7 +196,7 @@ static bool walk(struct safe_path *path, const char *text, bool is_link)
 bool safe_path_open(struct safe_path *path, const char *text)
 {
     path->folder = -1;
-    return walk(path, text, false);
+    return *text ? walk(path, text, false) : fail(path, ENOENT);
 }
 
 void safe_path_close(struct safe_path *path)

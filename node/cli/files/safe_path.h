@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
+#include "node/cli/keys/sudo_caller.h"
 #include "proto/base/base.h"
 
 #define SAFE_PATH_PLANTED                                                                                    \
@@ -28,6 +29,7 @@ struct safe_path {
     enum { SAFE_PATH_DURABLY, SAFE_PATH_UNSYNCED, SAFE_PATH_NEVER } creates;
     int (*on_created)(void *context, int folder); // may be NULL; returns 0 or -errno
     void *context;
+    const struct sudo_caller *caller; // NULL, or a user whose links and folders count as this user's
 
     bool is_new;             // the last folder that was looked for did not exist
     int folder;              // owned; opened with O_PATH
@@ -48,6 +50,7 @@ int safe_path_distrust_link(int folder, const char *name) WARN_UNUSED;
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this
 // user, root, nor the folder's owner.
 bool safe_path_is_planted(int folder, const struct stat *entry);
+bool safe_path_is_private(int fd); // true if only this user and root can write to the file
 // Returns false if a member of the folder's group may have made `file` in order to own what replaces it.
 bool safe_path_may_inherit(int folder, const struct stat *file);
 

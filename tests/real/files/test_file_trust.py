@@ -1,7 +1,9 @@
 # test_file_trust.py - nodes and their users choose no path of `fetch` and `cp`, and neither read nor block a copy.
 import os
 import pathlib
+import pwd
 import signal
+import time
 
 import fleet
 import fleet_case
@@ -59,6 +61,36 @@ class FileTrust(fleet_case.FleetCase):
         self.assertEqual((self.here / "team/f").owner(), "root")
         self.sh("katydid add j $U --directory $PWD/home/link --collect '*' -- true; katydid run j --wait", 1)
         self.assertIn("another user", self.sh("katydid fetch j", 1))
+
+    @needs.root
+    def test_an_upload_follows_no_link_of_another_user(self):
+        self.sh("mkdir -m 775 u; ln -s ../src/d u/link; chown -Rh nobody u")
+        for path in "u/link", "u/link/.", "u/link/kept":
+            self.assertIn("another user", self.sh(f"katydid cp $U {path} a:$PWD/to/", 1))
+        self.assertIn("another user", self.sh("katydid add j $U --attach u/link -- true", 1))
+        for user in [u for u in pwd.getpwall() if u.pw_uid and os.path.isdir(u.pw_dir) and os.stat(u.pw_dir).st_uid == u.pw_uid][:1]:
+            self.sh(f"chown -Rh {user.pw_name}: u; SUDO_USER={user.pw_name} katydid add j $U --attach u/link -- true")
+
+    @needs.root
+    def test_only_a_mark_that_no_other_user_can_set_supersedes_a_copy(self):
+        later = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1800)).encode()
+        for change, space, content in (("chown nobody", "user", "new\n"), ("chmod 666", "user", "new\n"),
+                                       ("chmod 644", "user", ""), ("chown nobody", "trusted", "")):
+            self.sh(f"rm -f to; touch to; {change} to")
+            try:
+                os.setxattr(self.here / "to", f"{space}.katydid.requested", later)
+            except OSError:
+                self.skipTest(f"needs {space} attributes")
+            self.sh("katydid cp $U f a:$PWD/to")
+            self.assertEqual((self.here / "to").read_text(), content, change)
+        self.sh("katydid cp $U f a:$PWD/given --owner nobody")
+        self.assertIn("trusted.katydid.requested", os.listxattr(self.here / "given"))
+
+    def test_a_download_changes_no_ignore_rules(self):
+        self.sh("mkdir p src/d/.git; echo own >p/.gitignore; touch src/.gitignore src/.gitignore-x src/d/.katydidignore src/d/.git/HEAD")
+        self.assertIn(".gitignore.downloaded", self.sh("katydid cp $U a:$PWD/src/. p 2>&1"))
+        self.assertCountEqual(os.listdir(self.here / "p/d"), ["kept", ".git.downloaded", ".katydidignore.downloaded"])
+        self.sh("grep own p/.gitignore; katydid cp $U a:$PWD/src/.gitignore p/.gitignore; test ! -s p/.gitignore")
 
     def test_the_network_process_sees_no_copied_file(self):
         sent, received, attached = (os.urandom(16).hex().encode() for _ in range(3))

@@ -78,12 +78,12 @@ class ProjectFolders(ProjectCase):
         self.sh("echo c >~/own; git config --global core.excludesFile '~/own'")
         self.assertEqual(self.sent("--attach w/."), {"b"})
 
-    def test_a_sent_link_is_never_followed_out_of_its_folder(self):
+    def test_a_sent_link_is_never_followed(self):
         self.sh("mkdir to; echo old >to/key; echo new >p/f; ln -s $PWD/to/key p/far; ln -s ../key p/near; ln -s f p/inner; "
-                "katydid cp $U p a:$PWD/to; katydid cp $U a:$PWD/to/p/inner inner; cmp inner p/f")
-        for link in "far", "near":
+                "katydid cp $U p a:$PWD/to; cmp to/p/inner p/f")
+        for link in "far", "near", "inner":
             self.sh(f"katydid cp $U a:$PWD/to/p/{link} got", 1)
-            self.assertIn("leads out", self.sh(f"katydid cp $U p/f a:$PWD/to/p/{link}", 1))
+            self.assertIn("came with sent files", self.sh(f"katydid cp $U p/f a:$PWD/to/p/{link}", 1))
         self.sh("katydid exec $U --attach p/. --collect far -- true", 1)
         self.sh("grep old to/key; test ! -e got")
 
