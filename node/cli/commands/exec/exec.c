@@ -303,8 +303,10 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     struct attachments_origin origin = {.prefix = ""};
     if (copy)
         definition.files.seal_key = copy->seal_key;
-    else
+    else if (is_dry)
         RETURN_IF_ERROR(attachments_hash_from(&definition.files, origin));
+    else // until attachments_draft(), this only says that the nodes must support files
+        definition.files.attached.size_bytes = definition.files.source_count;
     if (upgrade) {
         definition.is_upgrade = true;
         definition.files.attached = upgrade->ref;
@@ -319,8 +321,9 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     RETURN_IF_ERROR(select_nodes(line, &session, &arena, &definition, &nodes));
     if (nodes.is_listed || copy)
         RETURN_IF_ERROR(check_listed(&session, &definition, &nodes));
-    if (copy) {
+    if (copy)
         RETURN_IF_ERROR(copy->on_selected(copy->context, &session, &definition, &nodes, &origin.seal));
+    if (!is_dry) {
         RETURN_IF_ERROR(attachments_draft(&session, &definition.files, &origin));
         if (definition.files.needs_trees) // which older nodes lack
             RETURN_IF_ERROR(transient_run_fit(&session, &definition, &arena));
