@@ -114,13 +114,16 @@ static size_t count_pulls(const struct picker *picker, const struct node_id *nod
     return count;
 }
 
-// Many partners keep the link busy with two requests each, and more would only delay each piece.
+// Many partners keep the link busy with two requests each, and more would only delay each piece. In a
+// large swarm all queue at the origin, where one each is enough.
 static size_t load_max(const struct picker *picker, const struct picker_partner *partner)
 {
     size_t source_count = 0;
     for (size_t i = 0; i < picker->partner_count; i++)
         source_count += picker->partners[i].map.state == CHUNK_MAP_PARTIAL ||
                         picker->partners[i].map.state == CHUNK_MAP_COMPLETE;
+    if (source_count > 8 && partner->map.state == CHUNK_MAP_COMPLETE)
+        return 1;
     return source_count > 4
                ? 2
                : 2 + (size_t)(partner->window_bytes / PULL_WINDOW_BYTES) / MAX_OF(source_count, (size_t)1);
