@@ -12,8 +12,8 @@
 #include "node/os/socket_address.h"
 
 // libuv does up to 32 reads in a row. Verifying the signatures in that much data must not block the loop for
-// long, so only the first of a turn are large.
-enum { READ_SIZE = 64 * 1024, LARGE_READ_COUNT = 3, LATER_READ_SIZE = 2 * 1024, BACKLOG = 1024 };
+// long, so a stream yields after READ_COUNT_MAX.
+enum { READ_SIZE = 64 * 1024, READ_COUNT_MAX = 3, BACKLOG = 1024 };
 
 // States: CONNECTING -> OPEN -> FINISHING. A stream can fail in any state and is then removed.
 enum stream_state { CONNECTING, OPEN, FINISHING };
@@ -31,8 +31,7 @@ struct tcp_stream {
     enum event_stream_end end;
     bool is_accepted;
     uint64_t deadline_ms; // timeout in the states CONNECTING and FINISHING
-    uint64_t turn_ms;     // the loop's time at the last read
-    unsigned read_count;  // since then
+    unsigned read_count;  // full reads in a row
     size_t unread_size;   // bytes sent since the last EVENT_STREAM_DRAINED
 };
 
@@ -135,10 +134,8 @@ static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct tcp_stream *stream = handle->data;
     (void)wanted;
-    stream->read_count = stream->turn_ms == uv_now(handle->loop) ? stream->read_count + 1 : 0;
-    stream->turn_ms = uv_now(handle->loop);
-    *ret_memory = uv_buf_init((char *)stream->tcp->read_buffer,
-                              stream->read_count < LARGE_READ_COUNT ? READ_SIZE : LATER_READ_SIZE);
+    *ret_memory =
+        uv_buf_init((char *)stream->tcp->read_buffer, stream->read_count < READ_COUNT_MAX ? READ_SIZE : 0);
 }
 
 // Returns and clears the socket's errno, or 0.
@@ -153,6 +150,9 @@ static int pending_error(const struct tcp_stream *stream)
 static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *memory)
 {
     struct tcp_stream *stream = handle->data;
+    stream->read_count = size == READ_SIZE ? stream->read_count + 1 : 0;
+    if (size == UV_ENOBUFS) // from on_alloc(); the loop's next turn reads on
+        return;
     // libuv also reports EOF for a reset that it has not read, or that a write has met. The callback of such
     // a write comes before fail_later().
     if (size == UV_EOF && pending_error(stream) != ECONNRESET) {
