@@ -53,8 +53,8 @@ static void append(struct reply_queue *queue, struct reply_queue_entry *entry)
     queue->last = entry;
     queue->count++;
     queue->bytes += entry->size_bytes;
-    const bool may_wait = entry->event.kind == EVENT_ROW && queue->count < REPLY_QUEUE_COUNT_MAX &&
-                          queue->bytes < REPLY_QUEUE_BYTES_MAX;
+    const bool may_wait = (entry->event.kind == EVENT_ROW || queue->is_corked) &&
+                          queue->count < REPLY_QUEUE_COUNT_MAX && queue->bytes < REPLY_QUEUE_BYTES_MAX;
     if (queue->is_signalled || may_wait)
         return;
     queue->is_signalled = true;

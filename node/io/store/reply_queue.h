@@ -1,8 +1,8 @@
 // reply_queue.h - queue of replies from the store thread to the event loop. Each entry owns its memory.
 //
-// An eventfd is readable once the queue is full or has an event other than a row, until it is empty.
-// Adding a row blocks when the loop falls behind, so a
-// large result is never in memory all at once. Write acknowledgements never block.
+// An eventfd is readable once the queue is full or has an event other than a row (but see `is_corked`),
+// until it is empty. Adding a row blocks when the loop falls behind, so a large result is never in memory all
+// at once. Write acknowledgements never block.
 #ifndef NODE_IO_STORE_REPLY_QUEUE_H
 #define NODE_IO_STORE_REPLY_QUEUE_H
 
@@ -26,6 +26,7 @@ struct reply_queue {
     size_t bytes;
     int descriptor;
     bool is_signalled; // the eventfd counter is nonzero
+    bool is_corked;    // set by the store thread while a further event follows at once
     bool closing;
 };
 

@@ -309,6 +309,8 @@ static void answer_queries(struct store *store, struct request_list *queries)
             request_add(&store->scans, request);
             continue;
         }
+        store->replies.is_corked = request->query.kind == EFFECT_QUERY_CHUNK && queries->first &&
+                                   queries->first->query.kind == EFFECT_QUERY_CHUNK;
         answer(store, &request->query);
         request_free(request);
         store->quiet_ms = clock_now_ms() + SCAN_QUIET_MS;

@@ -97,6 +97,12 @@ static void on_gathered(void *contents, struct timeout *timer)
     fill_window(contents, CONTAINER_OF(timer, struct chunk_source, gather_timer));
 }
 
+static void gather(struct contents *contents, struct chunk_source *source)
+{
+    timer_start(&contents->self->timers, &source->gather_timer, contents->self->now_ms + GATHER_MS,
+                on_gathered, contents);
+}
+
 // In one round trip, the window at most doubles or halves. It also gains a constant, so that the nodes which
 // share a bottleneck converge on equal parts.
 static void adapt_window(struct chunk_source *source, uint64_t trip_ms, uint64_t size_bytes)
@@ -161,8 +167,7 @@ static bool ask(struct contents *contents, struct chunk_lookup *lookup, const st
     *APPEND(source->queue, source->count, source->capacity) = lookup;
     if (!source->sent_count)
         timer_stop(&contents->self->timers, &source->timer);
-    timer_start(&contents->self->timers, &source->gather_timer, contents->self->now_ms + GATHER_MS,
-                on_gathered, contents);
+    gather(contents, source);
     return true;
 }
 
@@ -275,7 +280,11 @@ static void accept_slice(struct contents *contents, struct chunk_source *source,
         !is_whole && reply->data.size == lookup->slice_bytes && lookup->slices.size < reply->size;
     if (goes_on)
         *SORTED_INSERT(source->queue, source->count, source->capacity, source->sent_count) = lookup;
-    fill_window(contents, source);
+    // A near source that has enough to send gets the next requests in one message.
+    if (source->base_ms <= GATHER_MS && source->sent_bytes > NEAR_WINDOW_BYTES / 2)
+        gather(contents, source);
+    else
+        fill_window(contents, source);
     if (goes_on)
         return;
     CLEANUP(buffer_deinit) struct buffer packed = lookup->slices;
