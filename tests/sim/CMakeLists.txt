@@ -33,6 +33,7 @@ target_link_options(scenario_many_workers PRIVATE LINKER:--wrap=links_send LINKE
                     LINKER:--wrap=attempts_find_attempt)
 target_link_options(scenario_output_transfer PRIVATE LINKER:--wrap=links_send)
 target_link_options(scenario_topics PRIVATE LINKER:--wrap=links_send)
+target_link_options(scenario_swarm PRIVATE LINKER:--wrap=links_send)
 target_link_options(scenario_hostile_worker PRIVATE LINKER:--wrap=links_send LINKER:--wrap=worker_rule_from
                     LINKER:--wrap=worker_rule_to)
 

@@ -177,7 +177,7 @@ static void keep(struct contents *contents, struct content_transfer *transfer,
     transfer->result.outcome = transfer->is_fetch && !can_write
                                    ? CONTENT_NO_SPACE
                                    : MAX_OF(transfer->result.outcome, lookup->outcome);
-    transfer->result.has_downloaded |= lookup->asked_count > 0;
+    transfer->result.downloaded_bytes += lookup->asked_count ? packed.size : 0;
     if (packed.size && can_write && (transfer->is_fetch || lookup->is_damaged))
         write_packed(contents, &transfer->request, lookup->chunk.hash, packed,
                      transfer->is_fetch && transfer->parts);

@@ -16,8 +16,8 @@ struct content_result {
     // For CONTENT_FOUND, and valid during the call: the first chunk if it is a manifest, and the loaded bytes
     // of a piece
     struct bytes manifest, data;
-    bool has_downloaded; // some data has come from another node
-    struct node_id node; // the last node that has helped, or the one that has failed; may be zero
+    uint64_t downloaded_bytes; // from other nodes
+    struct node_id node;       // the last node that has helped, or the one that has failed; may be zero
 };
 
 // Comes once, in bounded time, and never from within the call that asked for it.

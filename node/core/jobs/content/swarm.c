@@ -23,6 +23,7 @@ enum {
     POLL_MS = 2000,
     SILENCE_MS = 10 * 1000,
     NOTE_MS = 50,                     // between two notes, plus 1 ms for each byte of the bitmap
+    QUIET_BYTES = 256 * 1024,         // downloaded before the first note
     SCAN_COUNT = BOUND(512, 2),       // pieces in one query
     PULL_BYTES_MAX = 5 * 1024 * 1024, // of all swarms, which bounds the memory of unwritten chunks
 };
@@ -55,7 +56,8 @@ struct swarm {
     struct timeout timer;
     uint64_t progress_ms, offered_ms; // monotonic times of the last progress and of the last offer, or 0
     uint64_t poll_ms, note_ms;        // earliest monotonic times of the next ones
-    bool has_changed;                 // since the last note
+    uint64_t downloaded_bytes;
+    bool has_changed; // since the last note
 };
 
 static timer_callback advance;
@@ -351,8 +353,12 @@ static void on_piece(void *context, const struct content_result *result)
         if (result->outcome == CONTENT_FOUND)
             swarm->progress_ms = contents->self->now_ms;
         swarm->failure = result->outcome;
-        swarm->has_changed |= result->has_downloaded; // the others probably have the same old version
-
+        swarm->downloaded_bytes += result->downloaded_bytes;
+        // After a small edit, all nodes find the same pieces on their disks, and maps would help none.
+        if (swarm->downloaded_bytes >= QUIET_BYTES)
+            swarm->has_changed |= result->downloaded_bytes > 0;
+        else if (result->outcome == CONTENT_FOUND && !result->downloaded_bytes)
+            swarm->poll_ms = contents->self->now_ms + POLL_MS;
         wake(swarm, 0);
     }
 }

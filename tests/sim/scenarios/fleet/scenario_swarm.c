@@ -1,5 +1,7 @@
 // scenario_swarm.c - large content among five peers and two workers: sharing the load, resuming, edits and
 // damage.
+#include "node/core/fleet/transport/links.h"
+#include "proto/peer/chunk_message.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_content.h"
 #include "tests/sim/world/sim_inspect.h"
@@ -8,6 +10,19 @@ enum { NODE_COUNT = 7 };
 static uint8_t noise[5 * 1024 * 1024];
 static struct sim_content request;
 static enum sim_content_outcome outcomes[NODE_COUNT];
+static int note_count; // of those that answer no poll or offer
+
+bool __real_links_send(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes body);
+bool __wrap_links_send(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes body);
+
+bool __wrap_links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
+{
+    if (type == MESSAGE_CHUNK_MAP)
+        note_count += body.data[0] == CHUNK_MAP_NOTE ? 1 : -1;
+    return __real_links_send(net, node, type, body);
+}
 
 static void start(struct sim_node *node)
 {
@@ -79,8 +94,10 @@ static void peers_share_the_load_and_an_edit_sends_little(void **state)
     assert_in_range(sent_bytes(sim, 5, NODE_COUNT), 0, 200 * 1000);
 
     memmove(noise + 3001000, noise + 3000000, sizeof noise - 3001000);
+    note_count = 0;
     attach(sim, "main/second");
     fetch_everywhere(sim);
+    assert_in_range(note_count, 1, 4 * 4 + 2 * 5); // each tells the peers only that it is complete
     assert_in_range(sent_bytes(sim, 0, NODE_COUNT) - total, 1, 6 * 250 * 1000);
 
     // A job that has not attached the content gets none of it, although the disk has all.
