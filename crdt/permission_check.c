@@ -106,7 +106,7 @@ static bool is_foreign(const struct scope *scope, const char *pattern)
 
 const char *permission_find_foreign_source(const struct scope *scope, const struct definition *job)
 {
-    for (size_t i = definition_allows_workers(job) ? job->trigger_count : 0; i-- > 0;) {
+    for (size_t i = job->trigger_count; i-- > 0;) {
         const struct definition_trigger *trigger = &job->triggers[i];
         if (trigger->kind == DEFINITION_EVENT && is_foreign(scope, trigger->name))
             return trigger->name;
@@ -138,8 +138,10 @@ enum permission permission_check(const struct authority_log *log, const struct n
     const struct authority_log_grant *now = &operator_->grants[operator_->grant_count - 1];
     if (!grant_covers(now, request))
         return PERMISSION_NARROWED;
-    return request->job && permission_find_foreign_source(&now->scope, request->job) ? PERMISSION_FOREIGN
-                                                                                     : PERMISSION_GRANTED;
+    return request->job && definition_allows_workers(request->job) &&
+                   permission_find_foreign_source(&now->scope, request->job)
+               ? PERMISSION_FOREIGN
+               : PERMISSION_GRANTED;
 }
 
 bool permission_is_void(const struct authority_log *log, const struct node_id *signer,

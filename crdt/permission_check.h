@@ -73,9 +73,9 @@ enum permission permission_check(const struct authority_log *log, const struct n
 const struct scope *permission_find_scope(const struct authority_log *log, const struct node_id *signer);
 // Returns true if the scope allows the request, apart from its priority.
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request);
-// Returns an event or upstream job, as the trigger names it, that the job would bring to workers from a
-// namespace outside `scope`, or NULL. Such records hold parameters, and whoever defines a worker's jobs may
-// control its disk.
+// Returns an event or upstream job outside the namespaces of `scope` that starts the job, or NULL. Such a job
+// may not run on workers: those records hold parameters, and whoever defines a worker's jobs may control its
+// disk.
 const char *permission_find_foreign_source(const struct scope *scope, const struct definition *job);
 // Returns false if the job is transient, and the operator could not have defined and started it.
 bool permission_may_repeat(const struct authority_log *log, const struct node_id *signer,

@@ -59,9 +59,10 @@ bool table_shares_admit_triggers(const struct table_shares *shares, const struct
 void table_shares_add_runs(struct table_shares *shares, const struct authority_log *log,
                            const struct node_id *key, uint64_t count);
 // Returns true if the key is two seconds ahead of its pace. Its runs must then wait, and its events be
-// refused.
+// refused. A `job`, which may be NULL, waits much earlier if another namespace starts it, and so leaves the
+// rest to the key.
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
-                            const struct node_id *key);
+                            const struct node_id *key, const struct definition *job);
 // Call once a second. `ends_census` says that all waiting work has been counted since it was last true.
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census);
 
@@ -74,7 +75,8 @@ bool table_shares_is_crowded(const struct table_shares *shares, const struct aut
 // Counts the tasks of a run towards the key's pace. Returns false instead if the run must wait before it is
 // split. Batches and rollouts claim only a few tasks at a time, and always pass.
 bool table_shares_admit_tasks(struct table_shares *shares, const struct authority_log *log,
-                              const struct node_id *key, const struct spread *spread);
+                              const struct node_id *key, const struct spread *spread,
+                              const struct definition *job);
 // Returns the first of the key's shares that it has used up, or NULL.
 const struct share_table *table_shares_find_used_up(const struct table_shares *shares,
                                                     const struct authority_log *log,

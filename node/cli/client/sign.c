@@ -231,7 +231,7 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
             signer->operator_->name);
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
     const char *foreign = permission_find_foreign_source(scope, definition);
-    if (foreign)
+    if (foreign && definition_allows_workers(definition))
         return print_failure("%s would bring the records of %s to workers, but your key is limited to other "
                              "namespaces; let a job on a peer follow that, and this job follow that job",
                              job, foreign);

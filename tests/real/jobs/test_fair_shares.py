@@ -73,6 +73,16 @@ class Shares(fleet_case.FleetCase):
         node.run("key", "grant", "guest", "--triggers", "1000")
         fleet.wait_until(lambda: node.ended("lab/j0", "ok"), 30, "the waiting run starts")
 
+    def test_a_follower_of_another_namespace_leaves_the_pace_to_its_key(self):
+        self.start()
+        node = self.node
+        self.apply(["event: main/go"] * 4)
+        node.run("key", "grant", "guest", "--triggers", "2")
+        for _ in range(20):
+            node.run("emit", "go")
+            node.run("emit", "lab/unrelated", *self.guest)
+        fleet.wait_until(lambda: any(node.ended(f"lab/j{i}", "ok") for i in range(4)), 30, "a follower runs")
+
     def test_waiting_tasks(self):
         self.start()
         node = self.node

@@ -369,7 +369,8 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         return row->proof.size && schedule->self->now_ms < item->added_ms + BACKLOG_STORE_MS
                    ? waits(REASON_WAITS_FOR_NODE)
                    : leaves(BACKLOG_SET_ASIDE);
-    if (table_shares_must_wait(&schedule->self->table.shares, &schedule->self->authority, &job->spec.signer))
+    if (table_shares_must_wait(&schedule->self->table.shares, &schedule->self->authority, &job->spec.signer,
+                               jobs_definition(schedule->jobs, job)))
         return waits(REASON_WAITS_FOR_TURN);
     if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
         (source->is_due && !source->is_due(schedule, job, row)))

@@ -651,7 +651,7 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
         return;
     if (!fanout.rollout.tasks.count && !is_cancelled && !find_stop_reason(&fanout).packed[0] &&
         !table_shares_admit_tasks(&schedule->self->table.shares, &schedule->self->authority,
-                                  &job->spec.signer, &fanout.parts))
+                                  &job->spec.signer, &fanout.parts, current))
         return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))

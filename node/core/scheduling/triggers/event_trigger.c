@@ -171,7 +171,7 @@ int event_trigger_add(struct schedule *schedule, const struct envelope *envelope
 {
     struct self *self = schedule->self;
     if (origin == INGEST_CLIENT &&
-        table_shares_must_wait(&self->table.shares, &self->authority, &envelope->signer)) {
+        table_shares_must_wait(&self->table.shares, &self->authority, &envelope->signer, NULL)) {
         result->text = SHARE_PACE.refusal;
         return INGEST_REFUSED;
     }
