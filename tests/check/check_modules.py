@@ -33,7 +33,7 @@ ORDER = [
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust secrets masking exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),
-    *modules("node/cli", "command+command_group+nearest output command_line_parser jobfile "
+    *modules("node/cli", "command+command_group+nearest output keys/sudo_caller files/safe_path command_line_parser jobfile "
                          "import import/cron import/systemd import/kubernetes keys client/multiplexer+client/ssh_tunnel "
                          "client/directory_location setup/service_manager client files setup options "
                          "validate notify doctor commands/exec+commands/jobs+commands/history+commands/fleet+commands/secrets+commands/batches+"

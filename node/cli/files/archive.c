@@ -13,7 +13,6 @@
 
 #include "node/cli/files/archive_format.h"
 #include "node/cli/files/safe_path.h"
-#include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 
@@ -40,7 +39,6 @@ struct packer {
     struct archive_source *source;
     content_stream_consumer *consume;
     void *sink;
-    const struct sudo_caller *caller; // see struct safe_path
     uint8_t *block;                   // of BLOCK_SIZE bytes
     const struct ignore_rules *rules; // the excludes, for the paths and matches in the current folder
     size_t depth, floor;              // of the current folder, and of the one that links must not leave
@@ -151,15 +149,18 @@ bool archive_names_contents(const char *path)
 
 static bool check_rules(struct packer *packer, const char *path, int error)
 {
-    return !error ||
-           refuse(packer, path, print_format("cannot read its ignore files: %s", strerror(-error)).text);
+    return !error || refuse(packer, path,
+                            print_format("cannot read its ignore files: %s",
+                                         error == -EPERM ? SAFE_PATH_PLANTED : strerror(-error))
+                                .text);
 }
 
 // `rules` is NULL, or gains those of the folder.
 static bool add_contents_of(struct packer *packer, const char *text, struct ignore_rules *rules,
                             struct items *items)
 {
-    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ, .caller = packer->caller};
+    CLEANUP(safe_path_close)
+    struct safe_path path = {.use = SAFE_PATH_READ, .is_for_user = !packer->source->is_globs};
     if (!safe_path_open(&path, text))
         return refuse(packer, text, path.error);
     if (rules && !(check_rules(packer, text, ignore_read_parents(rules, text)) &&
@@ -404,8 +405,11 @@ static bool put_link(struct packer *packer, const struct item *item, int parent,
     const bool leaves = !stays_within(target, packer->depth - packer->floor);
     if (leaves && packer->source->is_globs)
         return omit(packer, item->path, LINK_LEAVES);
-    packer->source->needs_trees |= leaves;
-    return put_header(packer, TYPE_LINK, leaves, bytes_of_text(item->name), strlen(target)) &&
+
+    const bool is_distrusted =
+        leaves || (packer->source->marks_foreign_links && !safe_path_has_own_link(parent, path));
+    packer->source->needs_trees |= is_distrusted;
+    return put_header(packer, TYPE_LINK, is_distrusted, bytes_of_text(item->name), strlen(target)) &&
            packer->consume(packer->sink, bytes_of_text(target));
 }
 
@@ -464,7 +468,7 @@ static bool put_match(struct packer *packer, const struct item *item)
 {
     CLEANUP(safe_path_close)
     struct safe_path path = {.use = item->is_named ? SAFE_PATH_READ : SAFE_PATH_INSPECT,
-                             .caller = packer->caller};
+                             .is_for_user = !packer->source->is_globs};
     if (safe_path_open(&path, item->path))
         return put_item(packer, item, path.folder, path.name);
     return errno == ENOENT ? omit_unreadable(packer, item) : omit(packer, item->path, path.error);
@@ -519,7 +523,6 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     struct packer packer = {.source = source,
                             .consume = consume,
                             .sink = sink,
-                            .caller = source->is_globs ? NULL : sudo_find_caller(),
                             .block = arena_alloc(&arena, BLOCK_SIZE, 1),
                             .rules = &top};
     CLEANUP(items_deinit) struct items items = {0};

@@ -36,7 +36,8 @@ enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
-    bool is_globs; // a pattern without matches is not an error
+    bool is_globs;            // a pattern without matches is not an error
+    bool marks_foreign_links; // an inner link that another user may have made gets mode 1 too
     bool may_omit; // for files in use: leaves out the entries that cannot be opened or stored, and lets files
                    // grow
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may

@@ -275,12 +275,11 @@ static bool has_link(const struct level *level, const char *text)
     return readlinkat(level->fd, level->name, old, sizeof old - 1) > 0 && strcmp(old, text) == 0;
 }
 
-// Anyone who could write to the sender's folder may have chosen where a link leads. Only in a folder that
-// holds nothing else does an inner link lead to what was sent.
+// An inner link is harmless in a folder that holds nothing else, or if the operator who sends it has made it.
 static bool create_link(struct archive_target *target, int folder, const char *name, const char *text)
 {
-    const bool is_harmless = target->policy == ARCHIVE_CREATE && !target->unpacker->mode &&
-                             stays_within(text, target->unpacker->depth);
+    const bool is_harmless = (target->policy == ARCHIVE_CREATE || target->is_signed) &&
+                             !target->unpacker->mode && stays_within(text, target->unpacker->depth);
     return check(target, symlinkat(text, folder, name) == 0 ? 0 : -errno) &&
            (is_harmless || check(target, safe_path_distrust_link(folder, name)));
 }

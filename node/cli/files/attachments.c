@@ -36,6 +36,7 @@ static struct archive_source source_of(const struct definition_files *files, con
                                    .ignores = is_copy                ? IGNORE_OPTION
                                               : files->keeps_ignored ? IGNORE_OWN
                                                                      : IGNORE_GIT,
+                                   .marks_foreign_links = is_copy,
                                    .undoes_umask = !is_copy};
 }
 

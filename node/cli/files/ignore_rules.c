@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/cli/command.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/output/arena_text.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
@@ -75,6 +76,14 @@ void ignore_enter(struct ignore_rules *rules, const char *name)
 }
 
 // Like git, this follows no link to an ignore file.
+// Where a third user can add files but not rename ours, theirs must not decide which of ours are sent.
+static bool is_planted(int folder, const char *name)
+{
+    struct stat status;
+    return !strchr(name, '/') && fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           safe_path_is_planted(folder, &status);
+}
+
 static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int folder, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -83,6 +92,8 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
         !S_ISREG(status.st_mode))
         return 0;
     CLEANUP(file_close_fd) int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (is_planted(folder, name))
+        return -EPERM;
     RETURN_IF_ERROR(fd < 0 ? -errno : file_read(fd, FILE_SIZE_MAX, &text));
     if (text.size > FILE_SIZE_MAX)
         return -EFBIG;
@@ -127,6 +138,8 @@ int ignore_read(struct ignore_rules *rules, int folder)
 {
     struct stat git;
     if (rules->last != IGNORE_OPTION && fstatat(folder, ".git", &git, 0) == 0) {
+        if (is_planted(folder, ".git"))
+            return -EPERM;
         rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
         rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
         RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, global_file()));

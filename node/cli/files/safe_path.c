@@ -9,7 +9,11 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "node/cli/keys/sudo_caller.h"
+#include "node/cli/output/print.h"
 #include "node/os/file.h"
+#include "proto/base/name_validation.h"
+#include "proto/base/text.h"
 
 enum {
     LINK_COUNT_MAX = 40,          // as in Linux
@@ -130,7 +134,9 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
         return fail(path, ELOOP);
     if (fstat(path->folder, &parent) != 0 || readlinkat(link, "", target, PATH_MAX - 1) < 0)
         return fail(path, errno);
-    if (!is_trusted(status->st_uid) || path->is_exposed)
+    const bool reads_below = path->use <= SAFE_PATH_READ && path->is_for_user && *target != '/' &&
+                             !strstr(target, "../") && !name_glob("*..", target);
+    if (!is_trusted(status->st_uid) || (path->is_exposed && !reads_below))
         return refuse(path, "another user controls this link; name its target, or act as that user");
     if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
         return enter(path, path->folder, path->name) || walk(path, target, true);
@@ -144,11 +150,12 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
 // Like fstat(), but what belongs to the caller of sudo appears as root's.
 static bool inspect(const struct safe_path *path, int fd, struct stat *status)
 {
+    const struct sudo_caller *caller = path->is_for_user ? sudo_find_caller() : NULL;
     if (fstat(fd, status) != 0)
         return false;
-    if (path->caller && status->st_uid == path->caller->user)
+    if (caller && status->st_uid == caller->user)
         status->st_uid = 0;
-    if (path->caller && status->st_gid == path->caller->group)
+    if (caller && status->st_gid == caller->group)
         status->st_gid = 0;
     return true;
 }
@@ -197,6 +204,38 @@ bool safe_path_open(struct safe_path *path, const char *text)
 {
     path->folder = -1;
     return *text ? walk(path, text, false) : fail(path, ENOENT);
+}
+
+int safe_path_open_file(const char *text)
+{
+    CLEANUP(safe_path_close)
+    struct safe_path path = {.use = SAFE_PATH_READ, .is_for_user = true, .folder = -1};
+    const int flags = O_RDONLY | O_CLOEXEC | O_NOCTTY;
+    if (strcmp(text, "/dev/stdin") == 0 || text_starts_with(text, "/dev/fd/") ||
+        text_starts_with(text, "/proc/self/fd/"))
+        return open(text, flags);
+    if (safe_path_open(&path, text))
+        return openat(path.folder, path.name, flags | O_NOFOLLOW);
+    const int error = errno;
+    if (error == EPERM)
+        print_notice("%s", path.error);
+    errno = error;
+    return -1;
+}
+
+int safe_path_load(const char *text, size_t size_max, struct buffer *out)
+{
+    CLEANUP(file_close_fd) int fd = safe_path_open_file(text);
+    return fd < 0 ? -errno : file_read(fd, size_max, out);
+}
+
+bool safe_path_has_own_link(int folder, const char *name)
+{
+    const struct safe_path path = {.is_for_user = true};
+    CLEANUP(file_close_fd) int fd = openat(folder, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct stat link, parent;
+    return inspect(&path, fd, &link) && inspect(&path, folder, &parent) && is_trusted(link.st_uid) &&
+           !is_shared(&parent) && link.st_mtime != SENT_LINK_TIME_S;
 }
 
 void safe_path_close(struct safe_path *path)

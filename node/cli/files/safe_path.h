@@ -2,16 +2,16 @@
 //
 // Each component is opened by its parent's descriptor and checked afterwards, so nothing can be swapped in. A
 // link is followed only if it belongs to this user or root, and no other user can have moved it or a folder
-// above it. Sources: Chari, Halevi and Venema, "Where Do You Want to Go Today?" (2010), and
-// fs.protected_regular of Linux, which does not cover rename(2).
+// above it. On the operator's machine, a link that only leads further down may have been moved. Sources:
+// Chari, Halevi and Venema, "Where Do You Want to Go Today?" (2010), and fs.protected_regular of Linux, which
+// does not cover rename(2).
 #ifndef NODE_CLI_FILES_SAFE_PATH_H
 #define NODE_CLI_FILES_SAFE_PATH_H
 
 #include <limits.h>
 #include <sys/stat.h>
 
-#include "node/cli/keys/sudo_caller.h"
-#include "proto/base/base.h"
+#include "proto/base/bytes.h"
 
 #define SAFE_PATH_PLANTED                                                                                    \
     "another user may have put this into the shared folder; remove it, or act as that user"
@@ -29,7 +29,7 @@ struct safe_path {
     enum { SAFE_PATH_DURABLY, SAFE_PATH_UNSYNCED, SAFE_PATH_NEVER } creates;
     int (*on_created)(void *context, int folder); // may be NULL; returns 0 or -errno
     void *context;
-    const struct sudo_caller *caller; // NULL, or a user whose links and folders count as this user's
+    bool is_for_user; // on the operator's machine: what the caller of sudo owns counts as this user's
 
     bool is_new;             // the last folder that was looked for did not exist
     int folder;              // owned; opened with O_PATH
@@ -43,6 +43,13 @@ struct safe_path {
 // Open `name` with O_NOFOLLOW. Always close the path.
 bool safe_path_open(struct safe_path *path, const char *text) WARN_UNUSED;
 void safe_path_close(struct safe_path *path);
+// Opens a file that the user has named, for reading. Returns a descriptor, or -1 and sets errno. Prints why
+// it refuses a link.
+int safe_path_open_file(const char *text) WARN_UNUSED;
+int safe_path_load(const char *text, size_t size_max,
+                   struct buffer *out) WARN_UNUSED; // the same for file_load()
+// Returns true if only this user, root or the caller of sudo can have made the link `name` in `folder`.
+bool safe_path_has_own_link(int folder, const char *name);
 // For dry runs: returns 0 if this user can add entries to `folder`, or if that is -1; otherwise -errno.
 int safe_path_check_writable(int folder) WARN_UNUSED;
 // Marks a link, by its mtime, as one that is never followed. Returns 0 or -errno.

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
 #include "node/os/file.h"
@@ -26,7 +27,7 @@ static const char *copy_checked(struct bytes text, struct arena *arena, const ch
 const char *job_script_load(const char *path, struct arena *arena, const char **ret_script)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    const int r = file_load(path, JOB_SCRIPT_SIZE_MAX, &text);
+    const int r = safe_path_load(path, JOB_SCRIPT_SIZE_MAX, &text);
     if (r == 0 && name_glob("*.py", path) && text.size >= 2 && memcmp(text.data, "#!", 2) != 0) {
         CLEANUP(buffer_deinit) struct buffer whole = {0};
         buffer_add_text(&whole, "#!/usr/bin/env python3\n");

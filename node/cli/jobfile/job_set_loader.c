@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -150,7 +151,7 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
 int job_set_read_text(const char *path, struct buffer *ret_text)
 {
     int error = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, LIMIT_JOB_FILE_SIZE_MAX, ret_text)
-                                       : file_load(path, LIMIT_JOB_FILE_SIZE_MAX, ret_text);
+                                       : safe_path_load(path, LIMIT_JOB_FILE_SIZE_MAX, ret_text);
     return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -33,7 +34,7 @@ static void wipe(struct buffer *buffer)
 static int load_passphrase(const char *path, char **ret_passphrase)
 {
     CLEANUP(wipe) struct buffer text = {0};
-    int error = file_load(path, PASSPHRASE_SIZE_MAX, &text);
+    int error = safe_path_load(path, PASSPHRASE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
     text.data[strcspn((const char *)text.data, "\r\n")] = 0;
     if (!error)
@@ -101,7 +102,7 @@ static bool begins_with(const struct buffer *file, const char *prefix)
 bool archive_may_replace(const char *path)
 {
     CLEANUP(buffer_deinit) struct buffer head = {0};
-    return file_load(path, strlen(MAGIC_PREFIX), &head) == 0 &&
+    return safe_path_load(path, strlen(MAGIC_PREFIX), &head) == 0 &&
            (!head.size || begins_with(&head, MAGIC_PREFIX));
 }
 
@@ -109,7 +110,7 @@ bool archive_may_replace(const char *path)
 // read.
 static int load(const char *path, struct buffer *out)
 {
-    int file = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int file = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : safe_path_open_file(path);
     int error = file < 0 ? -errno : file_read(file, strlen(MAGIC), out);
     if (!error && begins_with(out, MAGIC))
         error = file_read(file, SIZE_MAX - 1, out);

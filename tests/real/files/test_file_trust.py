@@ -72,6 +72,23 @@ class FileTrust(fleet_case.FleetCase):
             self.sh(f"chown -Rh {user.pw_name}: u; SUDO_USER={user.pw_name} katydid add j $U --attach u/link -- true")
 
     @needs.root
+    def test_no_option_reads_behind_a_link_of_another_user(self):
+        self.sh("mkdir -m 1777 u; echo 'print(1)' >u/private.py; ln -s private.py u/own.py; cp -P u/own.py u/r.py; chown -h nobody u/r.py")
+        for words in "submit $U --shell true --each-line", "add j $U --script", "emit go --data-file", "secret set s --from-file":
+            self.assertIn("another user", self.sh(f"! katydid {words} u/r.py 2>&1"))
+            self.sh(f"katydid {words} u/own.py")
+        self.sh("echo x | katydid emit go --data-file /dev/stdin; chmod 755 u; katydid cp $U u a:$PWD/sent; katydid cp $U f a:$PWD/sent/own.py")
+        self.assertIn("came with sent files", self.sh("katydid cp $U f a:$PWD/sent/r.py", 1))
+
+    @needs.root
+    def test_another_user_plants_no_ignore_rules(self):
+        self.sh("mkdir -p p/.git; mkdir -m 1777 p/drop; touch p/drop/f")
+        for name in ".git", ".gitignore", ".katydidignore":
+            self.sh(f"install -o nobody /dev/null p/drop/{name}")
+            self.assertIn("another user", self.sh("katydid add j $U --attach p -- true", 1))
+            self.sh(f"rm p/drop/{name}")
+
+    @needs.root
     def test_only_a_mark_that_no_other_user_can_set_supersedes_a_copy(self):
         later = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1800)).encode()
         for change, space, content in (("chown nobody", "user", "new\n"), ("chmod 666", "user", "new\n"),

@@ -78,14 +78,14 @@ class ProjectFolders(ProjectCase):
         self.sh("echo c >~/own; git config --global core.excludesFile '~/own'")
         self.assertEqual(self.sent("--attach w/."), {"b"})
 
-    def test_a_sent_link_is_never_followed(self):
+    def test_a_sent_link_is_followed_only_within_its_tree(self):
         self.sh("mkdir to; echo old >to/key; echo new >p/f; ln -s $PWD/to/key p/far; ln -s ../key p/near; ln -s f p/inner; "
                 "katydid cp $U p a:$PWD/to; cmp to/p/inner p/f")
-        for link in "far", "near", "inner":
+        for link in "far", "near":
             self.sh(f"katydid cp $U a:$PWD/to/p/{link} got", 1)
             self.assertIn("came with sent files", self.sh(f"katydid cp $U p/f a:$PWD/to/p/{link}", 1))
         self.sh("katydid exec $U --attach p/. --collect far -- true", 1)
-        self.sh("grep old to/key; test ! -e got")
+        self.sh("grep old to/key; test ! -e got; katydid cp $U a:$PWD/to/p/inner got")
 
     @needs.root
     def test_an_unreadable_folder_hides_no_other_match(self):

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/calendar/trigger_error.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/options/run_options.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -123,7 +124,7 @@ static const char *parse_object(const char *text, struct arena *arena, struct in
 static int read_text(const char *path, const char *source, struct buffer *text)
 {
     const int r = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, INPUT_SIZE_MAX, text)
-                                         : file_load(path, INPUT_SIZE_MAX, text);
+                                         : safe_path_load(path, INPUT_SIZE_MAX, text);
     if (r < 0)
         return print_failure("cannot read %s: %s", source, strerror(-r));
     if (text->size > INPUT_SIZE_MAX)

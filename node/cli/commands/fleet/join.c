@@ -21,6 +21,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/leave.h"
 #include "node/cli/commands/fleet/service.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -105,8 +106,7 @@ static int open_source(const char *argument, int *ret_file)
     if (looks_like_token(argument))
         return print_usage("a token given as an argument is visible to every user of this machine; pass it "
                            "on stdin (as in katydid join -) or in a file, and do not use this one any more");
-    int file =
-        strcmp(argument, "-") == 0 ? dup(STDIN_FILENO) : open(argument, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int file = strcmp(argument, "-") == 0 ? dup(STDIN_FILENO) : safe_path_open_file(argument);
     if (file < 0)
         return print_failure("%s: %s", argument, strerror(errno));
     if (isatty(file))

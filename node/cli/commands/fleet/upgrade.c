@@ -6,6 +6,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/commands/fleet/upgrade_step.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
@@ -35,7 +36,7 @@ static int load(struct release *release, const char *name, struct buffer *out)
 {
     const char *path = arena_text_format(&release->arena, "%s/%s", release->folder, name);
     const size_t before = out->size;
-    int error = file_load(path, RELEASE_SIZE_MAX, out);
+    int error = safe_path_load(path, RELEASE_SIZE_MAX, out);
     if (!error)
         error = out->size > RELEASE_SIZE_MAX ? -EFBIG : out->size == before ? -ENODATA : 0;
     return error && error != -ENOENT && error != -ENOTDIR ? print_failure("%s: %s", path, strerror(-error))

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/cli/commands/secrets/secret.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
@@ -49,7 +50,7 @@ int secret_input_read(const struct secret_command *command, struct secret_value 
     const char *path = command_line_find(command->line, "from-file");
     ret_value->size = 0;
     if (path) {
-        CLEANUP(file_close_fd) int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+        CLEANUP(file_close_fd) int file = safe_path_open_file(path);
         // The path is not printed, in case the value was typed in its place.
         if (file < 0)
             return print_failure("cannot open the file given with --from-file: %s", strerror(errno));
