@@ -523,10 +523,8 @@ LEDGER_LIST(cursor, CURSOR);
 static void ledger_check_segment(struct codec *codec, void *out)
 {
     const struct ledger_segment *segment = out;
-    struct hash hash = ledger_segment_hash(segment);
     codec_check(codec, segment->cut.until <= segment->index &&
                            segment->stream_end <= segment->offset + segment->data.size);
-    codec_check(codec, hash_equal(&hash, &segment->hash));
 }
 
 static const struct codec_field SEGMENT_FIELDS[] = {
@@ -551,14 +549,26 @@ static const struct codec_record SEGMENT = {CODEC_ROWS(SEGMENT_FIELDS, struct le
 
 LEDGER_LIST_TABLE(segment, SEGMENT);
 
-int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
-                           size_t *ret_count)
+int ledger_segments_parse(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
+                          size_t *ret_count)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct bytes plain;
     if (!compression_unpack(body, &scratch, &plain))
         return LEDGER_MALFORMED;
     return ledger_decode(&SEGMENTS, plain, arena, ret_items, ret_count);
+}
+
+int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
+                           size_t *ret_count)
+{
+    const int outcome = ledger_segments_parse(body, arena, ret_items, ret_count);
+    for (size_t i = 0; !outcome && i < *ret_count; i++) {
+        const struct hash hash = ledger_segment_hash(&(*ret_items)[i]);
+        if (!hash_equal(&hash, &(*ret_items)[i].hash))
+            return LEDGER_MALFORMED;
+    }
+    return outcome;
 }
 
 void ledger_segments_encode(const struct ledger_segment *items, size_t count, struct buffer *out)

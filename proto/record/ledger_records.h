@@ -285,6 +285,9 @@ int ledger_cursors_decode(struct bytes body, struct arena *arena, struct ledger_
 void ledger_cursors_encode(const struct ledger_cursor *items, size_t count, struct buffer *out);
 int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
                            size_t *ret_count) WARN_UNUSED;
+// Like ledger_segments_decode(), but does not verify the hashes. Only for a body that has passed that check.
+int ledger_segments_parse(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
+                          size_t *ret_count) WARN_UNUSED;
 void ledger_segments_encode(const struct ledger_segment *items, size_t count, struct buffer *out);
 
 struct hash ledger_segment_hash(const struct ledger_segment *segment);

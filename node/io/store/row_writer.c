@@ -20,6 +20,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_kind.h"
+#include "proto/base/arena.h"
 
 // The columns of a claim, result or skip record.
 struct item {
@@ -319,13 +320,24 @@ int writer_drop_empty(struct database *database, int64_t ledger)
     return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
 }
 
+// Decodes a write without copying it. The hashes of output are not computed again: whoever submits the write
+// has just made or verified them.
+static int decode_write(const struct effect_write *write, struct arena *arena, struct decoded_record *record)
+{
+    struct row_list *items = &record->items;
+    if (envelope_parse(write->envelope, &record->envelope))
+        return LEDGER_MALFORMED;
+    if (record->envelope.kind == ENVELOPE_SEGMENT)
+        return ledger_segments_parse(record->envelope.body, arena, &items->segments, &items->count);
+    return row_list_decode(&record->envelope, arena, items);
+}
+
 // Stores a ledger record and its items. Ignores an undecodable record; the core has already validated it.
 static int add_ledger(struct database *database, const struct effect_write *write)
 {
-    struct buffer copy = {0};
-    buffer_add(&copy, write->envelope.data, write->envelope.size);
-    struct decoded_record *record = decoded_record_new(&copy, &write->record);
-    if (!record)
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct decoded_record *record = &(struct decoded_record){.id = write->record};
+    if (decode_write(write, &arena, record))
         return 0;
     int64_t ledger = 0;
     int outcome = job_records_row(database, record->id.b, &ledger);
@@ -338,7 +350,6 @@ static int add_ledger(struct database *database, const struct effect_write *writ
         outcome = insert_record(database, record, &ledger);
     if (ledger && !outcome)
         outcome = writer_index(database, record, ledger);
-    decoded_record_release(record);
     return outcome;
 }
 

@@ -17,7 +17,9 @@
 #include "node/cli/options/option.h"
 #include "node/cli/setup/node_setup.h"
 #include "node/ledger/audit_entry.h"
+#include "node/ledger/row_accessors.h"
 #include "node/os/clock.h"
+#include "proto/base/arena.h"
 #include "proto/reason/reason.h"
 #include "proto/record/record_batch_framing.h"
 
@@ -327,7 +329,9 @@ static bool pack_ledger(struct restoring *restoring, struct bytes record)
 {
     struct envelope envelope;
     struct record_id id;
-    if (!nodes_verify(&restoring->session.directory, &restoring->fleet, record, &envelope, &id))
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    if (!nodes_verify(&restoring->session.directory, &restoring->fleet, record, &envelope, &id) ||
+        row_list_decode(&envelope, &arena, &(struct row_list){0}))
         return false;
     node_setup_add_record(&restoring->records, &id.hash, record)->kind =
         envelope.kind == ENVELOPE_SEGMENT ? EFFECT_WRITE_SEGMENT : EFFECT_WRITE_LEDGER;
