@@ -117,9 +117,10 @@ struct record_key { // a record's id, and the time window in which replicas comp
     uint8_t order;
     struct hash id;
     uint8_t window;
+    int64_t output_row; // in the ledger table; 0 if the record is not output
 };
 
-struct records {              // record ids, sorted in the order in which they are offered to a peer
+struct records {              // record ids, sorted in the same order on every node
     struct record_key *items; // owned
     size_t count;
     int64_t oldest_ms; // oldest due time included, as in struct rows
@@ -134,9 +135,21 @@ static int compare_rows(const void *a, const void *b)
 
 static int compare_keys(const void *a, const void *b)
 {
-    return memcmp(a, b, sizeof(struct record_key)); // safe because the struct has no padding
+    const struct record_key *left = a, *right = b;
+    const int order = ORDER_OF(left->order, right->order);
+    return order ? order : memcmp(left->id.b, right->id.b, HASH_SIZE);
 }
-_Static_assert(sizeof(struct record_key) == 2 + HASH_SIZE, "no padding");
+
+// Output is offered after the outcomes, and newest first. A reader on the peer fetches it from the start, so
+// the two meet, and the reader need not ask for one hole after another.
+static int compare_offers(const void *a, const void *b)
+{
+    const struct record_key *left = a, *right = b;
+    if (left->order != right->order || left->output_row == right->output_row)
+        return compare_keys(a, b);
+    return left->output_row && right->output_row ? ORDER_OF(right->output_row, left->output_row)
+                                                 : ORDER_OF(left->output_row, right->output_row);
+}
 
 static uint8_t order_of(int64_t kind)
 {
@@ -152,7 +165,9 @@ static int add_record_id(struct database *database, int64_t ledger, uint8_t wind
     if (!database_next(database, statement, &outcome))
         return outcome;
     struct record_key *key = &records->items[records->count];
-    *key = (struct record_key){.order = order_of(sqlite3_column_int64(statement, 1)), .window = window};
+    const int64_t kind = sqlite3_column_int64(statement, 1);
+    *key = (struct record_key){
+        .order = order_of(kind), .window = window, .output_row = kind == ENVELOPE_SEGMENT ? ledger : 0};
     records->count += database_column_id(statement, 0, key->id.b, sizeof key->id.b);
     sqlite3_reset(statement);
     return 0;
@@ -252,6 +267,8 @@ int job_records_ids(struct result_set *set, const struct effect_query *query)
     int outcome = job_records_start(set->database, query, &from_ms);
     if (!outcome)
         outcome = find_records(set->database, query, from_ms, &records);
+    if (records.count)
+        qsort(records.items, records.count, sizeof *records.items, compare_offers);
     add_ids(&records, 0, query->windows, &ids);
     if (!outcome)
         result_set_emit_list(set, buffer_view(&ids));

@@ -110,6 +110,25 @@ static void job_names_are_paginated(void **state)
     buffer_deinit(&names);
 }
 
+static void ids_list_output_newest_first_after_its_result(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence occurrence = support_due("a", MINUTE_MS);
+    struct hash expected[9] = {put_result("a", MINUTE_MS)};
+    for (uint32_t i = 0; i < 8; i++) {
+        struct ledger_segment segment = {
+            .run = support_result(&occurrence, LEDGER_OK).run, .index = i, .stream = 1, .at_ms = MINUTE_MS};
+        struct buffer body = {0};
+        segment.hash = ledger_segment_hash(&segment);
+        ledger_segments_encode(&segment, 1, &body);
+        expected[8 - i] = put(ENVELOPE_SEGMENT, &body);
+    }
+    struct buffer ids = ids_of("main/a", 1000);
+    assert_int_equal(ids.size, sizeof expected);
+    assert_memory_equal(ids.data, expected, sizeof expected);
+    buffer_deinit(&ids);
+}
+
 static void ids_list_results_then_claims_then_cursors(void **state)
 {
     (void)state;
@@ -299,6 +318,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(job_names_are_paginated, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(ids_list_results_then_claims_then_cursors, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(ids_list_output_newest_first_after_its_result, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(claims_ahead_displace_no_result, support_store_set_up,
                                         support_store_tear_down),
