@@ -24,6 +24,7 @@ endforeach()
 katydid_test(unit.store_damage_nightly PROGRAM ${command_store_damage}
              ENVIRONMENT KATYDID_SLOW_CASES=1)
 target_link_options(test_remote_dispatch PRIVATE LINKER:--wrap=links_find_working)
+target_link_options(test_tcp_pacing PRIVATE LINKER:--wrap=getsockopt)
 # This test needs the shared SQLite, because a static one would be wrapped too.
 target_link_options(test_store_power PRIVATE LINKER:--wrap=pwrite64 LINKER:--wrap=fdatasync)
 

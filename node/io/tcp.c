@@ -8,12 +8,14 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "node/io/tcp_pacing.h"
 #include "node/os/clock.h"
 #include "node/os/socket_address.h"
 
 // libuv does up to 32 reads in a row. Verifying the signatures in that much data must not block the loop for
 // long, so a stream yields after READ_COUNT_MAX.
 enum { READ_SIZE = 64 * 1024, READ_COUNT_MAX = 3, BACKLOG = 1024 };
+enum { PACED_SIZE_MIN = 4096 }; // a smaller write does not start pacing, so that an idle node sleeps
 
 // States: CONNECTING -> OPEN -> FINISHING. A stream can fail in any state and is then removed.
 enum stream_state { CONNECTING, OPEN, FINISHING };
@@ -24,6 +26,8 @@ struct tcp_stream {
     uint64_t id;
     uv_tcp_t handle;
     uv_idle_t idle; // defers reporting a failure to the event loop
+    uv_timer_t pacing_timer;
+    struct tcp_pacing pacing;
     uv_connect_t connect;
     uv_shutdown_t shutdown;
     struct address peer;
@@ -86,6 +90,7 @@ static void drop(struct tcp_stream *stream)
     set_deadline(stream, 0);
     tcp->accepted_count -= stream->is_accepted;
     uv_idle_stop(&stream->idle);
+    uv_close((uv_handle_t *)&stream->pacing_timer, NULL);
     uv_close((uv_handle_t *)&stream->handle, handle_closed);
 }
 
@@ -126,6 +131,7 @@ static struct tcp_stream *add_stream(struct tcp *tcp, uint64_t id)
     tree_add(&tcp->streams, &stream->by_id, &id);
     uv_tcp_init(tcp->loop, &stream->handle);
     uv_idle_init(tcp->loop, &stream->idle);
+    uv_timer_init(tcp->loop, &stream->pacing_timer);
     stream->handle.data = stream->idle.data = stream->connect.data = stream->shutdown.data = stream;
     return stream;
 }
@@ -372,6 +378,15 @@ static void on_written(uv_write_t *request, int status)
         notify_drained(stream);
 }
 
+static void pace(uv_timer_t *timer)
+{
+    struct tcp_stream *stream = CONTAINER_OF(timer, struct tcp_stream, pacing_timer);
+    int descriptor;
+    if (uv_fileno((uv_handle_t *)&stream->handle, &descriptor) ||
+        !tcp_pacing_step(&stream->pacing, descriptor))
+        uv_timer_stop(timer);
+}
+
 void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
 {
     struct tcp_stream *stream = tree_find(&tcp->streams, &id);
@@ -382,6 +397,9 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
         uv_idle_start(&stream->idle, fail_later);
         return;
     }
+    if ((data.size >= PACED_SIZE_MIN || stream->pacing.limit) &&
+        !uv_is_active((uv_handle_t *)&stream->pacing_timer))
+        uv_timer_start(&stream->pacing_timer, pace, TCP_PACING_MS, TCP_PACING_MS);
     stream->unread_size += data.size;
     struct stream_write *write = base_resize(NULL, 1, sizeof *write + data.size);
     memcpy(write->data, data.data, data.size);

@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import os
 import pathlib
+import statistics
 import subprocess
 import time
 
@@ -14,6 +15,10 @@ import network
 import suite
 
 BYTES_PER_S = 125_000
+
+
+def backlog(tc, interface):
+    return json.loads(subprocess.check_output([*tc, "-s", "-j", "qdisc", "show", "dev", interface]))[0]["backlog"]
 
 
 class SlowLinks(fleet_case.FleetCase):
@@ -32,7 +37,7 @@ class SlowLinks(fleet_case.FleetCase):
             sent = pool.submit(origin.run, "exec", *fleet.USER, "--workers", "--attach", str(source), "--shell",
                                f"cmp {source} $KATYDID_FILES/data", timeout=600)
             while not sent.done():
-                queued.append(json.loads(subprocess.check_output([*tc, "-s", "-j", "qdisc", "show", "dev", "eth0"]))[0]["backlog"])
+                queued.append(backlog(tc, "eth0"))
                 suspect_count += origin.status()["members"]["suspect"]
                 time.sleep(0.5)
         sent.result()
@@ -40,6 +45,27 @@ class SlowLinks(fleet_case.FleetCase):
         fleet.report(self, "longest queue", round(1000 * max(queued) / BYTES_PER_S), "ms")
         fleet.report(self, "suspicions", suspect_count)
         self.assertLess(sorted(queued)[len(queued) // 2], BYTES_PER_S // 2)
+
+    def test_output_does_not_flood_a_router(self):
+        origin = self.fleet.first_node("origin")
+        device = self.fleet.join("device", origin)
+        device.kill()
+        # Reno fills any buffer. Linux sends bursts of 64 kB if the round trip is far shorter than that of a real slow link.
+        subprocess.run(["ip", "netns", "exec", self.fleet.network.name_of(device.index), "sh", "-ec", """cd /proc/sys/net/ipv4
+                        echo reno > tcp_congestion_control; [ ! -e tcp_tso_rtt_log ] || echo 0 > tcp_tso_rtt_log"""], check=True)
+        device.start()
+        fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 2 for node in (origin, device)), 60, "both are online")
+        port, queued = f"port{origin.index}", []
+        tc = self.shape(self.fleet.network.base, port)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            shown = pool.submit(origin.run, "exec", *fleet.USER, "--node", "device", "--shell",
+                                "head -c 600000 /dev/urandom | base64 -w 0", timeout=600)
+            while not shown.done():
+                queued.append(backlog(tc, port))
+                time.sleep(0.2)
+        self.assertEqual(len(shown.result().stdout), 800_000)
+        fleet.report(self, "longest queue", round(1000 * max(queued) / BYTES_PER_S), "ms")
+        self.assertLess(statistics.median(filter(None, queued)), BYTES_PER_S // 2)
 
     def test_a_rolling_copy_resumes_on_a_node_that_rebooted(self):
         origin = self.fleet.first_node("origin")
@@ -68,8 +94,11 @@ class SlowLinks(fleet_case.FleetCase):
         self.assertEqual(len(shown.stdout), 4_000_000)
 
     def slow_down(self, origin):
-        tc = ["tc", "-n", self.fleet.network.name_of(origin.index)]
-        added = subprocess.run([*tc, *f"qdisc add dev eth0 root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False)
+        return self.shape(self.fleet.network.name_of(origin.index), "eth0")
+
+    def shape(self, namespace, interface):
+        tc = ["tc", "-n", namespace]
+        added = subprocess.run([*tc, *f"qdisc add dev {interface} root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False)
         needs.that(added.returncode == 0, "a kernel with tbf")
         return tc
 
