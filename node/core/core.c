@@ -34,6 +34,7 @@
 #include "node/core/routing/handlers/peer_input.h"
 #include "node/core/routing/handlers/stall_detection.h"
 #include "node/core/routing/handlers/stored_state.h"
+#include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/files_wait.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
 #include "node/core/scheduling/scheduler/run_events.h"
@@ -262,12 +263,16 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_WEBHOOK_SECRET:
         webhooks_on_secret(&core->sources, frame);
         return;
+    case FRAME_PREPARE:
+        trial_on_frame(&core->schedule, frame);
+        return;
     case FRAME_BALLOT:
         vote_wait_on_ballot(&core->schedule, frame);
         return;
     case FRAME_STARTED:
     case FRAME_DENIED:
     case FRAME_LISTS:
+    case FRAME_CHECKED:
     case FRAME_ENDED:
     case FRAME_RUNNING:
         // A result must not overtake its lists.

@@ -7,13 +7,10 @@
 
 #include "proto/base/ids.h"
 
-struct definition;
-
 enum { ENSURE_STARTS_PER_HOUR = 10 }; // the runner's limit for one version, whatever the numbers
 
-struct hash ensure_cause(const struct definition *definition, const struct node_id *node, uint64_t number);
+struct hash ensure_cause(uint64_t release, const struct node_id *node, uint64_t number);
 // Returns true if `cause` is an ensure_cause() of this version and node.
-bool ensure_cause_matches(const struct hash *cause, const struct definition *definition,
-                          const struct node_id *node);
+bool ensure_cause_matches(const struct hash *cause, uint64_t release, const struct node_id *node);
 
 #endif

@@ -50,11 +50,17 @@ bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms);
 bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
                          const struct attempts_row *task);
 
-// Returns true if too many tasks have failed. `count` is the total number of tasks, started or not.
-bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count);
-// Returns how many tasks the rollout starts next, at least 1: the number of canary tasks that still have to
-// succeed, or else the configured batch size.
-uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count);
+// The stages, for rolling runs and releases (rollout_record.h) alike.
+struct rollout_counts {
+    uint32_t count; // of all nodes, whether or not they have had their turn
+    uint32_t ok_count, failed_count;
+};
+bool rollout_must_stop(struct rollout_counts counts, const struct spread *parts); // too many have failed
+// Returns how many nodes take their turn next, at least 1: the canaries that still have to succeed, or else a
+// batch.
+uint32_t rollout_batch_count(struct rollout_counts counts, const struct spread *parts);
+// Returns how many nodes have had their turn once the current stage is full.
+uint32_t rollout_stage_end(struct rollout_counts counts, const struct spread *parts);
 
 // Counts the tasks, ended or not, of the fan-out runs that this node has in progress.
 size_t rollout_count_tasks(const struct attempt_table *table);

@@ -9,9 +9,11 @@ struct hash service_digest(const struct definition *definition)
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
     process.version = process.stamp = process.nodes_since = process.retry_since = process.authority_number =
         0;
-    process.schedule_version = process.since = process.ensured_since = process.relaxed_since = 0;
+    process.schedule_version = process.since = process.release = process.relaxed_since = 0;
     process.trigger_id_count = 0;
-    process.edited_from = (struct hash){0};
+    process.edited_from = process.fallback = (struct hash){0};
+    process.stages = (struct spread){0};
+    process.rolls_back = false;
     process.settle_count = process.replaced_count = process.need_count = process.blackout_count = 0;
     process.where.count = process.not_node_count = 0;
     process.node[0] = process.prefer[0] = '\0';

@@ -107,6 +107,7 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_TAKEOVER:
     case MESSAGE_TAKEOVER_REPLY:
     case MESSAGE_LIVE_RUN:
+    case MESSAGE_ROLLOUT:
     case MESSAGE_MEMBER_CHANGE:
     case MESSAGE_DISPATCH:
     case MESSAGE_PERMITS:

@@ -219,6 +219,7 @@ static void offset(struct wire *wire, struct frame *frame)
 static void decline(struct wire *wire, struct frame *frame)
 {
     wire_bool(wire, &frame->start.may_decline);
+    wire_bool(wire, &frame->start.is_trial);
 }
 
 static void due(struct wire *wire, struct frame *frame)
@@ -323,6 +324,8 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_FILES_CLIENT] = {data},
     [FRAME_ADDRESSES] = {data},
     [FRAME_LISTS] = {ok, data},
+    [FRAME_PREPARE] = {record, ok, rule, reason},
+    [FRAME_CHECKED] = {run},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

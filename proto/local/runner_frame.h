@@ -93,6 +93,13 @@ enum frame_kind {
     FRAME_ADDRESSES,
     // From the runner: a piece of the lists of the FRAME_ENDED that follows; with `ok`, the first
     FRAME_LISTS,
+    // The network process asks the runner to get all that the definition `record` needs to start. The reply
+    // has the same
+    // kind and `record`, and either `ok` or the rule and reason of a DENIED.
+    FRAME_PREPARE,
+    // From the runner: the service `run` has passed its check, or was not on trial. Sent again after its
+    // RUNNING.
+    FRAME_CHECKED,
     FRAME_KIND_COUNT,
 };
 
@@ -165,6 +172,7 @@ struct frame_start {
     // Encoded only in START: for a reason of REASON_CLASS_OBSTACLE, deny with FRAME_RULE_PENDING instead of
     // ending the run.
     bool may_decline;
+    bool is_trial; // encoded only in START: a service has to pass its check, as any other job always has
 };
 
 // Identifies another node's request to check whether a job could start here. The runner returns it unchanged

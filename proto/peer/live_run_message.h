@@ -11,7 +11,7 @@ enum live_run_state {
     LIVE_RUN_NONE, // nothing runs, or a service on every node is up to date and working
     LIVE_RUN_RUNNING,
     LIVE_RUN_STOPPING,    // a service in its grace period
-    LIVE_RUN_OUTDATED,    // a service on every node waits for its turn to restart
+    LIVE_RUN_OUTDATED,    // only from 1.1: a service on every node waits for its turn to restart
     LIVE_RUN_UPDATING,    // such a service is down, or has not stayed up long enough yet
     LIVE_RUN_STATE_COUNT, // later states are ignored
 };

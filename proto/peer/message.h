@@ -104,6 +104,7 @@ enum message_type {
     MESSAGE_AUDIT_WANT, // this and the next: node/ledger/audit_entry.h
     MESSAGE_AUDIT,
     MESSAGE_MEMBER_CHANGE, // since 1.1 (proto/peer/member_change_message.h)
+    MESSAGE_ROLLOUT,       // since 1.2 (proto/peer/rollout_message.h)
     MESSAGE_TYPE_COUNT,
 };
 

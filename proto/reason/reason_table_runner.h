@@ -357,6 +357,27 @@
     ROW(SERVICE_UPDATE_STALLED, OTHER, \
         "the update has stopped at {node}, which does not respond or is cut off from half of the peers|; see `katydid members`") \
     ROW(SERVICE_HOLDS_UPDATES, OTHER, "updates wait until the service stays up on {node}") \
+    ROW(SERVICE_ROLLED_BACK, OTHER, "stopped to go back to the last good version") \
+    ROW(RELEASE_REJECTED, OTHER, \
+        "version {version:number} was rejected, because it failed on {node}[: {cause:reason}]" \
+        "|; see `katydid show {job:job}`, then edit or revert the job") \
+    ROW(RELEASE_HALTED, OTHER, \
+        "the rollout of version {version:number} has stopped, because it fails on {node}[: {cause:reason}]" \
+        "|; see `katydid show {job:job}`, then edit the job") \
+    ROW(RELEASE_FAILED, OTHER, \
+        "version {version:number} failed on {node}[: {cause:reason}]|; see `katydid show {job:job}`") \
+    ROW(RELEASE_BLOCKED, OTHER, \
+        "version {version:number} cannot start on {node}[: {cause:reason}]|; see `katydid show {job:job}`") \
+    ROW(RELEASE_NO_MAJORITY, OTHER, \
+        "the rollout of version {version:number} waits, because half of the peers have gone offline during it" \
+        "|; bring them back, or edit the job to go on without them") \
+    ROW(RELEASE_NODE_SILENT, OTHER, \
+        "the rollout of version {version:number} waits for {node}, which has not reported an outcome" \
+        "|; check that node, or leave it out with --not-node") \
+    ROW(RELEASE_NOT_REPORTED, OTHER, "the node is older than 1.2, so it neither reports its version nor goes back") \
+    ROW(RELEASE_INTERRUPTED, OTHER, "the node restarted twice during the trial") \
+    ROW(RELEASE_EXITED, OTHER, "the service exited with code {code:number}") \
+    ROW(RELEASE_RUN_ENDED, OTHER, "its run ended as {outcome}") \
     ROW(GROUP_EXCEEDED, OTHER, \
         "group {group} has more runs than its limit of {limit:number}, because a node was cut off|; see `katydid queue`") \
     ROW(RUNS_OVERLAP, OTHER, \

@@ -318,6 +318,7 @@ static const struct {
                      {FEATURES_PARAMETERS, has_parameters},
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_TREES, definition_needs_trees},
+                     {FEATURES_ROLLOUTS, definition_needs_rollouts},
                      {FEATURES_EACH, definition_has_each},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},
@@ -411,7 +412,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, !definition->group.name[0] == !definition->group.limit);
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
-    codec_check(codec, spread_is_valid(&definition->fanout));
+    codec_check(codec, spread_is_valid(&definition->fanout) && spread_is_valid(&definition->stages));
     if (definition_has_each(definition))
         codec_check(codec, definition->fanout.kind == SPREAD_SHARDS &&
                                is_in_namespace(definition->each.job, definition) && definition->each.key &&
@@ -519,7 +520,15 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
                 LIMIT_NAME_SIZE_MAX),
     CODEC_STAMP(152, struct definition, retry_since),
-    CODEC_STAMP(860, struct definition, ensured_since),
+    CODEC_STAMP(860, struct definition, release),
+    CODEC_ID_OR_ZERO(1500, struct definition, fallback),
+    CODEC_ANY(1503, struct definition, rolls_back),
+    CODEC_NUMBER(1504, struct definition, stages.kind, 0, SPREAD_ROLLING),
+    CODEC_NUMBER(1505, struct definition, stages.canary_count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(1506, struct definition, stages.batch_count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(1507, struct definition, stages.batch_percent, 0, 100),
+    CODEC_SPAN(1508, struct definition, stages.wait_ms),
+    CODEC_NUMBER(1509, struct definition, stages.failed_percent, 0, 100),
     CODEC_TEXT_OR_NULL(873, struct definition, source, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(55, struct definition, guarantee, 0, DEFINITION_AT_MOST_ONCE),
     CODEC_NUMBER(56, struct definition, retry_times, 0, LIMIT_RETRY_COUNT_MAX),
@@ -616,7 +625,8 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->trigger_id_count = of->trigger_id_count;
     definition->relaxed_since = of->relaxed_since;
     definition->retry_since = of->retry_since;
-    definition->ensured_since = of->ensured_since;
+    definition->release = of->release;
+    definition->fallback = of->fallback;
     definition->source = of->source;
     definition->files.changes = of->files.changes;
     definition->authority_number = of->authority_number;

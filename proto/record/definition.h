@@ -73,6 +73,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_TIME_LIMIT_MS_NONE  LIMIT_PERIOD_MS_MAX
 #define DEFINITION_EXPECT_MS_NONE      LIMIT_PERIOD_MS_MAX // stands for `expect_within: none`
 #define DEFINITION_GRACE_MS_DEFAULT    10000LL
+#define DEFINITION_CHECK_MS_DEFAULT    30000LL
 #define DEFINITION_KEEP_MS_DEFAULT     (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT   10000 // a week of a job that runs every minute
 #define DEFINITION_CATCH_UP_MS_DEFAULT (3600LL * 1000)
@@ -239,8 +240,11 @@ struct definition {
     uint64_t schedule_version; // version of the schedule: 1 for a new job, increased by each schedule change
     uint64_t since;            // timestamp from which this version of the schedule applies
     uint64_t retry_since;      // attempts that ended before this timestamp are not retried
-    uint64_t ensured_since;    // with `ensure`: timestamp of the last edit that has to run; otherwise 0
-    const char *source;        // the folder or --source of the `apply` that may prune the job, or NULL
+    // Of a service or a job with `ensure`: timestamp of the last edit that has to be rolled out; otherwise 0
+    uint64_t release;
+    struct hash
+        fallback; // record id of the last good version, which runs until then and after a failure; or zero
+    const char *source; // the folder or --source of the `apply` that may prune the job, or NULL
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;
@@ -305,7 +309,11 @@ struct definition {
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
-    struct spread fanout;   // how a run is split into tasks; if set, `spread` is DEFINITION_SPREAD_ONE
+    struct spread fanout; // how a run is split into tasks; if set, `spread` is DEFINITION_SPREAD_ONE
+    // The pace at which a release reaches the nodes of a service or of a job with `ensure`; zero or
+    // SPREAD_ROLLING
+    struct spread stages;
+    bool rolls_back;        // with `ensure`: after a failure, the fallback runs again
     struct task_list batch; // set if fanout.kind is SPREAD_TASKS
     struct definition_each each;
     enum definition_guarantee guarantee;
@@ -348,6 +356,12 @@ bool definition_needs_kill_settings(const struct definition *definition);
 bool definition_is_service(const struct definition *definition);
 // Returns true if the job has `ensure` (node/core/jobs/causes/ensured_versions.h).
 bool definition_is_ensured(const struct definition *definition);
+bool definition_needs_rollouts(const struct definition *definition); // see FEATURES_ROLLOUTS
+// Returns true if `fallback` can start for the runs of `current`: both are services or have `ensure`, with
+// one trigger.
+bool definition_may_fall_back(const struct definition *current, const struct definition *fallback);
+// Returns the time within which the job's `check` must succeed, with the default applied.
+int64_t definition_check_limit_ms(const struct definition *definition);
 // Returns the job's stream trigger, of which it has at most one, or NULL.
 const struct definition_trigger *definition_find_stream(const struct definition *definition);
 // Returns the time limit of one attempt, with the default applied.
@@ -407,7 +421,7 @@ struct definition_due { // what is known about the time at which a run became du
 // Returns true if a run may start under the earlier version `id`, although `current` has replaced that
 // version. The run must have been due by the edit. Unless an operator's signature proves that, the edit must
 // also be at most LIMIT_REPLACED_UNSIGNED_MS old. An edit dated far after `wall_ms` was signed with a wrong
-// clock and allows nothing.
+// clock and allows nothing. A release allows only its fallback, at any time.
 bool definition_lets_finish(const struct definition *current, const struct hash *id,
                             struct definition_due due, int64_t wall_ms);
 // Fills `out` with the versions that an edit of `before`, whose record id is `id`, replaces at `until_ms`.

@@ -91,6 +91,8 @@ enum definition_preemptible {
     FIELD(120, WORD, background, DEFINITION_BACKGROUND_KEEP)                                                 \
     FIELD(121, WORD, privileges, DEFINITION_PRIVILEGES_GAIN)                                                 \
     FIELD(220, COUNT, rate, DEFINITION_RATE_NONE)                                                            \
+    FIELD(1501, TEXT, check, LIMIT_TEXT_SIZE_MAX)                                                            \
+    FIELD(1502, SPAN, check_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX)                                          \
     FIELD(151, NAME, prefer, 0)
 
 #endif

@@ -149,9 +149,31 @@ const char *definition_channel_name(const char *job)
     return text_after(job, DEFINITION_CHANNELS "/");
 }
 
+bool definition_needs_rollouts(const struct definition *definition)
+{
+    return definition->check || definition->stages.kind || definition->rolls_back;
+}
+
+bool definition_may_fall_back(const struct definition *current, const struct definition *fallback)
+{
+    if (definition_is_service(current) ? !definition_is_service(fallback)
+                                       : !definition_is_ensured(current) || !definition_is_ensured(fallback))
+        return false;
+    const struct trigger_id own = trigger_id_at(current, 0), other = trigger_id_at(fallback, 0);
+    return current->incarnation == fallback->incarnation && current->spread == fallback->spread &&
+           own.number == other.number && own.schedule_version == other.schedule_version;
+}
+
+int64_t definition_check_limit_ms(const struct definition *definition)
+{
+    return definition->check_limit_ms ? (int64_t)definition->check_limit_ms : DEFINITION_CHECK_MS_DEFAULT;
+}
+
 bool definition_lets_finish(const struct definition *current, const struct hash *id,
                             struct definition_due due, int64_t wall_ms)
 {
+    if (!hash_is_zero(&current->fallback) || (current->release && definition_is_service(current)))
+        return hash_equal(&current->fallback, id);
     for (size_t i = 0; i < current->replaced_count; i++) {
         const int64_t edit_ms = current->replaced[i].until_ms;
         if (hash_equal(&current->replaced[i].id, id))

@@ -33,6 +33,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_LARGE_ROLLOUTS,
                                         FEATURES_ENSURE,
                                         FEATURES_EACH,
+                                        FEATURES_ROLLOUTS,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif
@@ -129,6 +130,8 @@ const char *features_find_missing(const struct features *features, const struct 
         return FEATURES_SEALED_FILES;
     if (definition_needs_trees(definition) && !features_has(features, FEATURES_TREES))
         return FEATURES_TREES;
+    if (definition_needs_rollouts(definition) && !features_has(features, FEATURES_ROLLOUTS))
+        return FEATURES_ROLLOUTS;
     if (definition->is_serial_chain && !features_has(features, FEATURES_CHAINS))
         return FEATURES_CHAINS;
     if (definition_needs_kill_settings(definition) && !features_has(features, FEATURES_KILL_SETTINGS))

@@ -46,6 +46,11 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     return bytes_equal(buffer_view(&encoded), body) || job_change_is_none(definition, base);
 }
 
+static bool has_releases(const struct definition *definition)
+{
+    return definition_is_service(definition) || definition_is_ensured(definition);
+}
+
 void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp)
 {
     definition->incarnation = incarnation;
@@ -59,7 +64,8 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->relaxed_since = 0;
     definition->trigger_id_count = 0;
     definition->retry_since = 0;
-    definition->ensured_since = definition_is_ensured(definition) ? stamp : 0;
+    definition->release = has_releases(definition) ? stamp : 0;
+    definition->fallback = (struct hash){0};
 }
 
 // Returns a digest of what makes a version of a job with `ensure`: what would restart a service, except for
@@ -74,12 +80,18 @@ static struct hash hash_ensured(struct definition job)
     return service_digest(&job);
 }
 
-static uint64_t ensured_since(const struct definition *definition, const struct definition *before)
+static void set_release(struct definition *definition, const struct job_change_base *base)
 {
-    if (!definition_is_ensured(definition))
-        return 0;
-    const struct hash wanted = hash_ensured(*definition), present = hash_ensured(*before);
-    return hash_equal(&wanted, &present) ? before->ensured_since : definition->stamp;
+    const struct definition *before = base->definition;
+    const bool is_service = definition_is_service(definition);
+    const struct hash wanted = is_service ? service_digest(definition) : hash_ensured(*definition),
+                      present = is_service ? service_digest(before) : hash_ensured(*before);
+    const bool is_same = hash_equal(&wanted, &present) && before->release && !base->repeats_release;
+    definition->release = !has_releases(definition) ? 0 : is_same ? before->release : definition->stamp;
+    definition->fallback = is_same || !base->is_good ? before->fallback : base->id;
+    if (!definition_may_fall_back(definition, before) ||
+        !(is_service || definition->stages.kind || definition->rolls_back))
+        definition->fallback = (struct hash){0};
 }
 
 static bool tries_more(const struct definition *definition, const struct definition *before)
@@ -121,5 +133,5 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
         definition_list_replaced(before, &base->id, stamp_wall_ms(stamp), base->replaced);
     trigger_ids_inherit(definition, before, base->trigger_ids);
     definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;
-    definition->ensured_since = ensured_since(definition, before);
+    set_release(definition, base);
 }

@@ -27,6 +27,8 @@ struct job_change_base {
     struct hash id;
     struct hash settles[LIMIT_SETTLED_COUNT_MAX];
     size_t settle_count;
+    bool is_good;         // it is the fallback of a new release; otherwise its own fallback is
+    bool repeats_release; // the edit is rolled out even if it does not change the process
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // filled by job_change_set_next()
     struct trigger_id trigger_ids[LIMIT_TRIGGER_COUNT_MAX];        // likewise
 };

@@ -40,12 +40,13 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
 // Verifies a start caused by `ensure`. Only the current version may run, and only a few times.
 static int verify_version(struct check *check)
 {
-    if (check->current_entry || !ensure_cause_matches(&check->start->cause_record, &check->definition,
-                                                      &check->context->verified->self))
+    if ((check->current_entry && !hash_equal(&check->current.fallback, &check->start->definition)) ||
+        !ensure_cause_matches(&check->start->cause_record, check->definition.release,
+                              &check->context->verified->self))
         return check_deny(check, REASON_VERSION_OUTDATED);
     check->event_ms = check->context->wall_ms;
     check->starts_per_hour = ENSURE_STARTS_PER_HOUR;
-    check->key.source = check->definition.ensured_since;
+    check->key.source = check->definition.release;
     return 0;
 }
 

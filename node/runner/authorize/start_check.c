@@ -134,6 +134,8 @@ static bool is_listed(struct check *check, const struct rollback_entry *latest)
     check->current_entry = definition_cache_decode(&check->context->verified->definitions,
                                                    &latest->definition.by.id, &check->arena, &check->current);
     return check->current_entry && check->current.incarnation == check->definition.incarnation &&
+           (hash_is_zero(&check->current.fallback) ||
+            definition_may_fall_back(&check->current, &check->definition)) &&
            definition_lets_finish(&check->current, &check->start->definition,
                                   (struct definition_due){.is_signed = true}, check->context->wall_ms);
 }

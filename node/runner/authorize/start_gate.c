@@ -83,6 +83,33 @@ void gate_submit(struct gate gate, const struct frame_start *start)
     try_start(&gate, start, false);
 }
 
+void gate_prepare(struct gate gate, const struct hash *definition)
+{
+    CLEANUP(check_deinit) struct check check = {0};
+    const struct check_context context = gate.host->context(gate.owner);
+    const struct frame_start start = {
+        .definition = *definition, .cause = FRAME_SCHEDULED, .attempt = 1, .may_decline = true};
+    int outcome = check_eligibility(&check, &context, &start);
+    if (!outcome && !definition_is_service(&check.definition) && !definition_is_ensured(&check.definition))
+        outcome = check_deny(&check, REASON_TRIGGER_UNSUPPORTED); // its condition command is not due
+    if (!outcome)
+        outcome = check_secrets(&check);
+    if (!outcome)
+        outcome = gate.host->check_files(gate.owner, &check);
+    if (!outcome)
+        outcome = gate.host->check_conditions(gate.owner, &check);
+    if (!outcome && check.user_error)
+        outcome = check_deny(&check, check.user_error, check.user.name);
+    if (!outcome && check.files_failure.packed[0])
+        outcome = check_deny_for(&check, check.files_failure.packed);
+    if (outcome == CHECK_NEED)
+        gate.host->send(gate.owner, &check, &(struct frame){.kind = FRAME_NEED, .record = check.needed});
+    struct frame reply = {
+        .kind = FRAME_PREPARE, .record = *definition, .ok = !outcome, .denied.rule = check.rule};
+    reason_copy(reply.reason, sizeof reply.reason, check.reason.packed);
+    gate.host->send(gate.owner, &check, &reply);
+}
+
 void gate_retry_parked(struct gate gate, const struct verified_answer *answers, size_t answer_count)
 {
     struct gate_parked *parked = gate.parked;

@@ -105,6 +105,12 @@ static void on_upstream(struct runner *runner, const struct frame *frame)
                         APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
 }
 
+static void on_prepare(struct runner *runner, const struct frame *frame)
+{
+    flush_records(runner);
+    gate_prepare(gate_of(runner), &frame->record);
+}
+
 static void on_start(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner); // the records that authorize a start must be on disk first
@@ -241,6 +247,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_PROOF] = on_upstream,
     [FRAME_WITHDRAW] = on_withdraw,
     [FRAME_START] = on_start,
+    [FRAME_PREPARE] = on_prepare,
     [FRAME_VOTES] = on_votes,
     [FRAME_PAYLOAD] = on_payload,
     [FRAME_SIGNAL] = on_signal,

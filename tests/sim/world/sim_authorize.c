@@ -198,6 +198,11 @@ static struct gate gate_of(struct sim_runner *runner)
     return (struct gate){&HOST, runner, &runner->real->parked, &runner->real->ballots};
 }
 
+void sim_authorize_prepare(struct sim_runner *runner, const struct hash *definition)
+{
+    gate_prepare(gate_of(runner), definition);
+}
+
 void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start)
 {
     gate_submit(gate_of(runner), start);

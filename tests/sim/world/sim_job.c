@@ -354,7 +354,7 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     }
     definition.schedule_version = name->schedule_version;
     definition.since = name->since;
-    definition.ensured_since = job->ensured_since;
+    definition.release = job->release;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
     struct definition before;

@@ -57,7 +57,7 @@ struct sim_job {
     enum definition_workers workers;
     bool lacks_outline;     // signed as by version 1.0
     int64_t nodes_since_ms; // when an edit last changed which nodes are selected, or 0
-    uint64_t ensured_since;
+    uint64_t release;
     const char *needs; // required feature, or NULL
     uint32_t retry_times;
     uint64_t retry_delay_ms;

@@ -235,6 +235,9 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
     case FRAME_WITHDRAW:
         sim_authorize_record(runner, frame);
         return;
+    case FRAME_PREPARE:
+        sim_authorize_prepare(runner, &frame->record);
+        break;
     case FRAME_START:
         sim_authorize_start(runner, &frame->start);
         buffer_deinit(&runner->real->verified.proofs.payload);

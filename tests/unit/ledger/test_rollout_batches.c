@@ -75,12 +75,12 @@ static void canaries_go_first_and_may_not_fail(void **state)
     (void)state;
     const struct spread parts = {
         .kind = SPREAD_ROLLING, .canary_count = 2, .batch_percent = 25, .failed_percent = 10};
-    assert_int_equal(rollout_batch_count(&(struct rollout){.tasks.ok_count = 1}, &parts, 20), 1);
-    assert_int_equal(rollout_batch_count(&(struct rollout){.tasks.ok_count = 2}, &parts, 20), 5);
-    assert_int_equal(rollout_batch_count(&(struct rollout){.tasks.ok_count = 2}, &parts, 3), 1);
-    assert_true(rollout_must_stop(&(struct rollout){.tasks.ok_count = 1, .fresh_count = 1}, &parts, 20));
-    assert_false(rollout_must_stop(&(struct rollout){.tasks.ok_count = 2, .fresh_count = 2}, &parts, 20));
-    assert_true(rollout_must_stop(&(struct rollout){.tasks.ok_count = 2, .fresh_count = 3}, &parts, 20));
+    assert_int_equal(rollout_batch_count((struct rollout_counts){20, 1, 0}, &parts), 1);
+    assert_int_equal(rollout_batch_count((struct rollout_counts){20, 2, 0}, &parts), 5);
+    assert_int_equal(rollout_batch_count((struct rollout_counts){3, 2, 0}, &parts), 1);
+    assert_true(rollout_must_stop((struct rollout_counts){20, 1, 1}, &parts));
+    assert_false(rollout_must_stop((struct rollout_counts){20, 2, 2}, &parts));
+    assert_true(rollout_must_stop((struct rollout_counts){20, 2, 3}, &parts));
 }
 
 int main(void)

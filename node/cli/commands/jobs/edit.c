@@ -158,6 +158,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
         return COMMAND_DONE;
     RETURN_IF_ERROR(chain_edits_check(editing->session, editing->view, definition));
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
+    editing->base.is_good = hash_is_zero(&editing->base.definition->fallback);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     RETURN_IF_ERROR(demand_fit_triggers(editing->session, definition, editing->base.definition));
     const struct active_join join =

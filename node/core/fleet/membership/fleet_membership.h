@@ -131,6 +131,9 @@ uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
 // Returns a peer's generation, which increases each time its agent starts, or 0 if unknown
 uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id);
 
+// Returns a digest that changes when one of the nodes may have lost a report: it is new, has restarted, or
+// was cut off.
+struct hash fleet_digest_contact(const struct fleet *fleet, const struct node_id *nodes, size_t count);
 // Lists up to `capacity` live peers whose state changed within the last `within_ms`, or all live peers if
 // that is UINT64_MAX. Workers are left out. Returns their number.
 size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity);

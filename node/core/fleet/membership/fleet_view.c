@@ -375,6 +375,20 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
     member->lacks_zones = lacks_zones(&fleet->self->zones.announced);
 }
 
+struct hash fleet_digest_contact(const struct fleet *fleet, const struct node_id *nodes, size_t count)
+{
+    CLEANUP(buffer_deinit) struct buffer view = {0};
+    for (size_t i = 0; i <= count; i++) {
+        const struct node_id *id = i < count ? &nodes[i] : &fleet->self->id;
+        const struct members_node *member = gossip_find(fleet->gossip, id);
+        buffer_add(&view, id, sizeof *id);
+        if (member)
+            buffer_add(&view, (uint64_t[]){member->generation, member->incarnation, member->confirmed_ms},
+                       3 * sizeof(uint64_t));
+    }
+    return hash_tagged("katydid-live-view-1", buffer_view(&view));
+}
+
 uint64_t fleet_silent_ms(const struct fleet *fleet, const struct node_id *id)
 {
     const struct members_node *node = gossip_find(fleet->gossip, id);

@@ -56,6 +56,7 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_AUDIT_WANT:
     case MESSAGE_PROVISIONAL:
     case MESSAGE_LIVE_RUN:
+    case MESSAGE_ROLLOUT:
     case MESSAGE_MEMBER_CHANGE:
     case MESSAGE_INBOX:
     case MESSAGE_VIEW:

@@ -1,6 +1,6 @@
 // ensured_versions.h - what this node has last run of each job with `ensure`.
 //
-// A version is the definition's `ensured_since` together with the values of the job's secrets. The node keeps
+// A version is the definition's `release` together with the values of the job's secrets. The node keeps
 // one entry per job name on disk. It depends neither on the history nor on the job, which a worker forgets
 // with a label.
 #ifndef NODE_CORE_JOBS_CAUSES_ENSURED_VERSIONS_H

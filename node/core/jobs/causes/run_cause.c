@@ -21,7 +21,8 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/cause_data.h"
-#include "node/ledger/ensure_cause.h"
+
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/features.h"
@@ -254,7 +255,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
         return change != NULL;
     case DEFINITION_BOOT: // the run of an earlier boot is not repeated; this boot has its own
         if (job->spec.is_ensured)
-            return ensure_cause_matches(&key->cause, jobs_definition(sources->jobs, job), &sources->self->id);
+            return job->rollout && rollout_find_ensured(sources->jobs, job, &key->cause);
         boot = boot_cause(sources->check.boot, &sources->self->id);
         return hash_equal(&boot, &key->cause);
     default:

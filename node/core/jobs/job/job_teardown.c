@@ -1,5 +1,6 @@
 // job_teardown.c - frees jobs, with the parts that other modules own.
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/live_runs.h"
 #include "node/core/jobs/job/open_occurrences.h"
@@ -35,6 +36,7 @@ static void job_free(struct job *job)
     open_free(job->open);
     free(job->pending.items);
     live_runs_free(job);
+    rollout_free(job);
     free(job);
 }
 
@@ -61,6 +63,7 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
            !job->pending.queued_count);
     assert(jobs->by_index[job->index] == job);
     witness_forget(jobs, job);
+    rollout_follow(jobs, job);
     SORTED_REMOVE(jobs->items, jobs->count, at);
     jobs->by_index[job->index] = NULL;
     jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);

@@ -288,6 +288,7 @@ struct job {
     WRITTEN_BY(jobs, struct job_pending_list, pending);
     struct attempt_table attempts;                           // recent occurrences and their attempts
     WRITTEN_BY(live_runs, struct live_runs *, live);         // owned; NULL if no node reports a run
+    WRITTEN_BY(job_rollout, struct job_rollout *, rollout);  // owned; of a service or a job with `ensure`
     WRITTEN_BY(late_claims, struct job_late_claims *, late); // owned; opaque; NULL if no claim was late
 
     WRITTEN_BY(owner_state, struct owner_state, ownership);

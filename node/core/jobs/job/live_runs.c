@@ -193,14 +193,6 @@ const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const stru
     return oldest;
 }
 
-const struct live_run *live_runs_find_next(const struct jobs *jobs, const struct job *job)
-{
-    const struct live_run *last = FIND_BY(job->live->items, job->live->count, report.node, &job->live->turn);
-    return last && last->report.state == LIVE_RUN_OUTDATED
-               ? last
-               : live_runs_find_oldest(jobs, job, LIVE_RUN_OUTDATED);
-}
-
 // --- problems ---
 
 static const struct live_run *find_overlap(const struct jobs *jobs, const struct job *job, struct reason *ret)
@@ -229,16 +221,14 @@ static const struct live_run *find_halted_update(const struct jobs *jobs, const 
                                                  struct reason *ret)
 {
     const struct live_run *updating = live_runs_find_oldest(jobs, job, LIVE_RUN_UPDATING),
-                          *next = live_runs_find_next(jobs, job);
+                          *next = live_runs_find_oldest(jobs, job, LIVE_RUN_OUTDATED);
     const uint64_t turn_ms =
         MAX_OF(jobs_definition(jobs, job)->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
         SERVICES_TRIAL_MS + PROBLEM_DELAY_MS;
-    if (!next || jobs->self->now_ms - MAX_OF(next->changed_ms, job->live->turn_ms) < turn_ms)
+    if (!next || !updating || jobs->self->now_ms - updating->changed_ms < turn_ms)
         return NULL;
-    *ret = updating
-               ? reason_make(REASON_SERVICE_UPDATE_HALTED,
-                             fleet_node_name(jobs->fleet, &updating->report.node), job->name)
-               : reason_make(REASON_SERVICE_UPDATE_STALLED, fleet_node_name(jobs->fleet, &next->report.node));
+    *ret = reason_make(REASON_SERVICE_UPDATE_HALTED, fleet_node_name(jobs->fleet, &updating->report.node),
+                       job->name);
     return next;
 }
 

@@ -38,11 +38,9 @@ struct live_runs { // exists only while it is needed
     int64_t seen_ms;      // Unix time at which a run was last known to be in progress, or 0
     bool has_predecessor; // a copy of a removed service of this name is stopping on this node
     bool is_arbiter;      // this node decides which copies stop
-    // The node that this one last told to restart, which is also the first to get the next edit
-    struct node_id turn;
-    uint64_t turn_ms; // monotonic time at which that turn began
+
     struct hash view; // digest of the nodes that get the reports
-    uint64_t view_ms; // monotonic time at which it changed
+
     struct live_reporter reporter;
 };
 
@@ -59,8 +57,7 @@ uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job);
 // Returns the trusted entry in this state whose run is the oldest, or NULL.
 const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const struct job *job,
                                              enum live_run_state state);
-// Returns the outdated copy that is the next to restart, or NULL. The job must have a table.
-const struct live_run *live_runs_find_next(const struct jobs *jobs, const struct job *job);
+
 // Finds runs that overlap although the job forbids it, or an edit that has stopped rolling out. Returns the
 // Unix time since which that has been so, or 0.
 int64_t live_runs_find_problem(const struct jobs *jobs, const struct job *job, struct reason *ret);

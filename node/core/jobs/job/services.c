@@ -84,11 +84,6 @@ bool services_is_crash_looping(const struct jobs *jobs, const struct job *job)
            count_short_runs(jobs, job) >= SERVICES_CRASH_LOOP_COUNT && was_executed(jobs, job);
 }
 
-uint64_t services_trial_ms(const struct jobs *jobs, const struct job *job)
-{
-    return count_short_runs(jobs, job) && was_executed(jobs, job) ? SERVICES_STABLE_MS : SERVICES_TRIAL_MS;
-}
-
 int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
 {
     if (!job->spec.is_service || !job->attempts.count || services_is_crash_looping(jobs, job))

@@ -31,8 +31,7 @@ int64_t services_added_again_ms(const struct jobs *jobs, const struct job *job);
 bool services_is_crash_looping(const struct jobs *jobs, const struct job *job);
 // Returns the due time of the current run, or 0 if there is none or the service is in a crash loop.
 int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job);
-// Returns the uptime that shows an update to work on this node. It is longer once a run has ended early.
-uint64_t services_trial_ms(const struct jobs *jobs, const struct job *job);
+
 // Returns true if the job was paused and resumed after the run became due.
 bool services_missed_pause(const struct jobs *jobs, const struct job *job, const struct attempts_key *key);
 

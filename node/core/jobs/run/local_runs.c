@@ -229,6 +229,12 @@ void runs_cancel(struct runs *runs, const char *job, const struct run_id *only)
     }
 }
 
+uint64_t runs_uptime_ms(const struct runs *runs, const struct run *run)
+{
+    return run->sent_ms ? runs->self->now_ms - run->sent_ms
+                        : (uint64_t)MAX_OF(runs->self->wall_ms - run->started_ms, 0);
+}
+
 void runs_stop_service(struct runs *runs, struct run *run, const char *reason)
 {
     if (run->progress.state != ATTEMPT_RUNNING || run->stop_reason)

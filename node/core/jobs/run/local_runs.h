@@ -64,13 +64,13 @@ struct run {
     int64_t share_wait_ms;    // wall time since which its condition command has had no room, or 0
     bool output_ended;
     bool is_cancelled;
-    bool is_service;            // started under a definition with `restart: always` (job/services.h)
-    const char *stop_reason;    // static; why the service was told to stop, or NULL
-    const char *restart_reason; // static; why the service is outdated, or NULL
-    struct hash command;        // this and the next: the values of services.h at the start of a service
+    bool is_service;         // started under a definition with `restart: always` (job/services.h)
+    const char *stop_reason; // static; why the service was told to stop, or NULL
+    bool is_checked;         // see FRAME_CHECKED
+    struct hash command;     // this and the next: the values of services.h at the start of a service
     uint64_t secrets_stamp;
-    uint64_t table_generation; // of the job table when they were last compared
-    bool is_frozen;            // the runner was told to freeze the run (scheduler/queue_dispatch.h)
+
+    bool is_frozen;       // the runner was told to freeze the run (scheduler/queue_dispatch.h)
     int64_t limit_ms;     // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;      // limit_ms has passed and the runner was told to stop the run
     struct frame ended;   // the ENDED or DENIED frame
@@ -122,6 +122,7 @@ void runs_deinit(struct runs *runs);
 void runs_record_end(struct run *run, const struct frame *frame);
 // Terminates a service, unless that is under way. `reason` is static, and goes into its result.
 void runs_stop_service(struct runs *runs, struct run *run, const char *reason);
+uint64_t runs_uptime_ms(const struct runs *runs, const struct run *run); // of a run that has started
 // Returns the run, or NULL if it is not active on this node
 struct run *runs_find(const struct runs *runs, const struct run_id *id);
 // True if the run is active on this node, or has ended but its result is not on disk yet

@@ -36,6 +36,7 @@
 #include "node/core/requests/reconcile/removed_triggers.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
 #include "node/core/scheduling/ownership/takeover.h"
+#include "node/core/scheduling/rollouts/rollouts.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
 #include "node/core/scheduling/scheduler/queue_admission.h"
 #include "node/core/scheduling/scheduler/run_events.h"
@@ -379,6 +380,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     check_runnable(ingest, job);
     if (definition_has_files(definition))
         keeper_add(&ingest->ledger->contents, bytes_of_text(job->name));
+    rollouts_on_job(ingest->schedule, job);
     if (is_new && job->spec.is_service)
         run_events_on_service(ingest->schedule, job);
     if (is_new)

@@ -35,6 +35,7 @@
 #include "node/core/routing/handlers/stall_detection.h"
 #include "node/core/scheduling/alerts/health_report.h"
 #include "node/core/scheduling/ownership/remote_executor.h"
+#include "node/core/scheduling/rollouts/rollouts.h"
 #include "node/core/scheduling/scheduler/live_run_reports.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/core/scheduling/triggers/inbox_upkeep.h"
@@ -268,6 +269,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return inbox_upkeep_receive(&core->sources.deliveries, from, body);
     case MESSAGE_MEMBER_CHANGE:
         return triggers_receive_member(&core->schedule, from, body);
+    case MESSAGE_ROLLOUT:
+        return rollouts_receive(&core->schedule, from, body);
     case MESSAGE_LIVE_RUN:
         return live_reports_receive(&core->schedule, from, body);
     case MESSAGE_PERMITS:

@@ -8,6 +8,7 @@
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/content/file_keeper.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/lost_requests.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/open_occurrences.h"
@@ -74,6 +75,8 @@ static void load_meta(struct core *core, const char *key, struct bytes value)
         core->ledger.audit.is_kept = true;
     else if (strncmp(key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
         ensured_load(&core->sources, key, value);
+    else if (strncmp(key, ROLLOUT_META_PREFIX, strlen(ROLLOUT_META_PREFIX)) == 0)
+        rollout_load(&core->jobs, key, value);
     else if (strcmp(key, REFUSED_RIVAL_META) == 0)
         refused_load_rival(&core->ingest.refused, &core->self, value);
     else if (strcmp(key, "boot") == 0)

@@ -17,6 +17,7 @@
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/services.h"
 #include "node/core/scheduling/alerts/overdue.h"
+#include "node/core/scheduling/rollouts/rollout_arbiter.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
@@ -80,10 +81,7 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
     }
     if (!problem && backlog_is_responsible(job) && services_is_crash_looping(schedule->jobs, job)) {
         *ret = reason_make(REASON_SERVICE_CRASH_LOOP, SERVICES_STABLE_MS, job->name);
-        if (job->spec.is_per_node)
-            reason_append(ret, reason_make(REASON_SERVICE_HOLDS_UPDATES,
-                                           fleet_node_name(schedule->fleet, &schedule->self->id))
-                                   .packed);
+
         return true;
     }
     if (!problem || problem == job->path_warning)
@@ -132,6 +130,8 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         since_ms = starts_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = live_runs_find_problem(schedule->jobs, job, ret);
+    if (!since_ms)
+        since_ms = arbiter_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = permits_find_problem(schedule->permits, job, ret);
     if (!since_ms)

@@ -7,6 +7,7 @@
 #include "node/core/jobs/job/services.h"
 #include "node/core/jobs/job/start_time_jitter.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/service_digest.h"
@@ -66,21 +67,10 @@ void exit_policy_prepare(struct schedule *schedule, struct run *run)
         load_policy(schedule, job, run);
 }
 
-static const char *find_restart_reason(const struct schedule *schedule, const struct job *job,
-                                       const struct run *run)
-{
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct hash command = service_digest(definition);
-    const uint64_t secrets = services_secrets_stamp(schedule->jobs, definition, INT64_MAX);
-    if (!hash_equal(&command, &run->command))
-        return REASON_CONST(SERVICE_EDITED);
-    return secrets <= run->secrets_stamp ? NULL : REASON_CONST(SERVICE_SECRET_CHANGED);
-}
-
 // Returns why the run of a service has to stop, or NULL if it is still wanted.
 static const char *find_stop_reason(const struct schedule *schedule, struct run *run)
 {
-    const struct job *job = jobs_find(schedule->jobs, run->job);
+    struct job *job = jobs_find(schedule->jobs, run->job);
     if (!job || !job->row || job->incarnation != run->incarnation)
         return REASON_CONST(SERVICE_REMOVED);
     if (job->spec.is_paused || services_missed_pause(schedule->jobs, job, &run->key))
@@ -89,14 +79,10 @@ static const char *find_stop_reason(const struct schedule *schedule, struct run 
         return REASON_CONST(SERVICE_EDITED);
     if (schedule->self->drained || !jobs_runs_on(schedule->jobs, job, &schedule->self->id))
         return REASON_CONST(SERVICE_MOVED);
-    if (run->table_generation != schedule->self->table.generation)
-        run->restart_reason = find_restart_reason(schedule, job, run);
-    run->table_generation = schedule->self->table.generation;
-    if (job->spec.is_per_node) // an outdated copy waits for its turn (live_run_reports.h)
-        return NULL;
-    return services_is_superseded(job, &run->key, &run->id) && services_newest_wins(schedule->jobs, job)
-               ? REASON_CONST(SERVICE_SUPERSEDED)
-               : run->restart_reason;
+    if (!job->spec.is_per_node && services_is_superseded(job, &run->key, &run->id) &&
+        services_newest_wins(schedule->jobs, job))
+        return REASON_CONST(SERVICE_SUPERSEDED);
+    return trial_find_stop_reason(schedule, job, run);
 }
 
 void exit_policy_enforce(struct schedule *schedule, struct run *run)

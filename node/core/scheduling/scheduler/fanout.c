@@ -99,6 +99,12 @@ static const struct attempts_row *row_of(const struct fanout *fanout)
     return attempts_find(&fanout->job->attempts, &fanout->key);
 }
 
+static struct rollout_counts counts_of(const struct fanout *fanout, uint32_t doubtful_count)
+{
+    return (struct rollout_counts){fanout->count, fanout->rollout.tasks.ok_count,
+                                   fanout->rollout.fresh_count + doubtful_count};
+}
+
 static void add_if_new(struct fanout *fanout, struct task_item item)
 {
     struct attempts_key key = fanout->key;
@@ -439,7 +445,7 @@ static bool check_finished_nodes(struct fanout *fanout)
 {
     const struct fleet *fleet = fanout->schedule->fleet;
     const struct attempt_table *table = &fanout->job->attempts;
-    struct rollout rollout = fanout->rollout;
+    uint32_t silent_count = 0;
     const struct attempts_row *run = row_of(fanout);
     const int64_t canaries_ms = rollout_canaries_ms(table, run, fanout->parts.canary_count);
     bool is_certain = true;
@@ -454,9 +460,9 @@ static bool check_finished_nodes(struct fanout *fanout)
             is_certain &= fleet_state_of(fleet, node) == FLEET_ALIVE;
             continue;
         }
-        rollout.fresh_count++;
+
         if (rollout_is_canary(task, canaries_ms) ||
-            rollout_must_stop(&rollout, &fanout->parts, fanout->count)) {
+            rollout_must_stop(counts_of(fanout, ++silent_count), &fanout->parts)) {
             stop_rollout(fanout, reason_make(REASON_ROLLOUT_NODE_DIED, fleet_node_name(fleet, node)).packed);
             return false;
         }
@@ -495,7 +501,7 @@ static void advance_rollout(struct fanout *fanout)
     const struct attempt *ended = attempts_last_ended(row_of(fanout));
     int64_t wall_ms = fanout->schedule->self->wall_ms;
     int64_t next_ms = rollout->ended_ms ? rollout->ended_ms + (int64_t)fanout->parts.wait_ms : 0;
-    if (rollout_must_stop(rollout, &fanout->parts, fanout->count)) {
+    if (rollout_must_stop(counts_of(fanout, 0), &fanout->parts)) {
         stop_rollout(fanout, "");
         return;
     }
@@ -506,7 +512,7 @@ static void advance_rollout(struct fanout *fanout)
     if (rollout_awaits_nodes(row_of(fanout)) && is_in_blackout(fanout->job, wall_ms))
         return;
     if (!fanout->rest[0].is_offline)
-        claim_batch(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
+        claim_batch(fanout, rollout_batch_count(counts_of(fanout, 0), &fanout->parts));
     else if (!ended || !ended->awaited_total || rollout->claimed_ms > ended->ended_ms)
         await_nodes(fanout);
 }
@@ -544,9 +550,9 @@ static bool awaits_only_reboots(const struct fanout *fanout, const struct defini
 // Returns true if a rollout would go on with an online node even if all its open tasks were lost.
 static bool can_spare_open_tasks(const struct fanout *fanout)
 {
-    struct rollout worst = fanout->rollout;
-    worst.fresh_count += worst.tasks.open_count;
-    return !fanout->rest[0].is_offline && !rollout_must_stop(&worst, &fanout->parts, fanout->count);
+
+    return !fanout->rest[0].is_offline &&
+           !rollout_must_stop(counts_of(fanout, fanout->rollout.tasks.open_count), &fanout->parts);
 }
 
 static void step_fanout(struct fanout *fanout, bool is_cancelled)

@@ -10,6 +10,7 @@
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/exit_policy.h"
@@ -43,9 +44,12 @@ static void apply_zone_rules(const struct job *job, const struct run *run, struc
 
 void launch_resend(struct schedule *schedule, struct run *run)
 {
+    struct job *job = jobs_find(schedule->jobs, run->job);
+    if (job && job->incarnation == run->incarnation)
+        trial_on_launch(schedule, job, run);
     struct frame frame = {.kind = FRAME_START, .run = run->id, .start = run->start};
     frame.start.sent_boottime_ns = schedule->self->boottime_ns;
-    const struct job *job = jobs_find(schedule->jobs, run->job);
+
     if (job && !job->spec.needs_clock)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     if (job && job->spec.zone_tag)

@@ -6,6 +6,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/live_runs.h"
 #include "node/core/jobs/job/services.h"
@@ -17,8 +18,7 @@
 
 enum {
     LONG_RUN_MS = 5000, // shorter runs are not worth a report, unless they are services
-    GATHER_MS = 3000,   // time for the other nodes' reports to arrive before a restart is ordered
-    RETURN_MS = 20000,  // the same after a restart, of which those nodes have yet to hear
+
     PROOF_MS = 6000, // after a partition, time for a peer to confirm a worker's copy, which may be the oldest
     LEASE_FACTOR = 3, // a report is valid for this many intervals
     LEASE_MS_MIN = 30000,
@@ -62,8 +62,7 @@ static void obey(struct schedule *schedule, struct job *job, const struct node_i
         !run_id_equal(&report->run, &job->live->reporter.sent.run) ||
         report->state != job->live->reporter.sent.state)
         return;
-    runs_stop_service(schedule->runs, run,
-                      run->restart_reason ? run->restart_reason : REASON_CONST(SERVICE_SUPERSEDED));
+    runs_stop_service(schedule->runs, run, REASON_CONST(SERVICE_SUPERSEDED));
 }
 
 static void handle(struct schedule *schedule, struct job *job, const struct node_id *from,
@@ -124,11 +123,6 @@ void live_reports_forward(struct schedule *schedule, const struct job *job, cons
 
 // --- the executor ---
 
-static uint64_t uptime_ms(const struct self *self, const struct run *run)
-{
-    return run->sent_ms ? self->now_ms - run->sent_ms : (uint64_t)MAX_OF(self->wall_ms - run->started_ms, 0);
-}
-
 // Fills in the run, its uptime and the number of runs. Returns the job's oldest run on this node, or NULL.
 static const struct run *describe_runs(const struct schedule *schedule, const struct job *job,
                                        struct live_run_message *message)
@@ -140,10 +134,10 @@ static const struct run *describe_runs(const struct schedule *schedule, const st
             (run->incarnation != job->incarnation && !run->is_service) || strcmp(run->job, job->name) != 0)
             continue;
         message->report.run_count++;
-        if (uptime_ms(schedule->self, run) >= message->uptime_ms) {
+        if (runs_uptime_ms(schedule->runs, run) >= message->uptime_ms) {
             oldest = run;
             message->report.run = run->id;
-            message->uptime_ms = uptime_ms(schedule->self, run);
+            message->uptime_ms = runs_uptime_ms(schedule->runs, run);
         }
     }
     if (oldest && jobs_is_task(job, &oldest->key.target)) {
@@ -152,51 +146,6 @@ static const struct run *describe_runs(const struct schedule *schedule, const st
         message->report.run_count = 1;
     }
     return oldest;
-}
-
-// Returns true for a service on every node that should be running on this one.
-static bool is_wanted_here(const struct schedule *schedule, const struct job *job)
-{
-    return job->spec.is_service && job->spec.is_per_node && !job->spec.is_paused &&
-           !schedule->self->drained && jobs_runs_on(schedule->jobs, job, &schedule->self->id);
-}
-
-// Sets the state of a service on every node. Returns false if there is nothing to say, because the service
-// has not started yet. What the node reported before a reboot then stands.
-static bool find_update_state(const struct schedule *schedule, const struct job *job, const struct run *run,
-                              struct live_run_message *message)
-{
-    const uint64_t trial_ms = services_trial_ms(schedule->jobs, job);
-    const uint64_t up_ms = run && !run->stop_reason ? message->uptime_ms : 0;
-    if (run && run->restart_reason && !run->stop_reason) {
-        message->report.state = LIVE_RUN_OUTDATED;
-        return true;
-    }
-    // Draining the node on which an update has failed does not make the update good.
-    const struct live_run_report *sent = &job->live->reporter.sent;
-    const bool has_failed = sent->state == LIVE_RUN_UPDATING &&
-                            sent->revised_ms == message->report.revised_ms && schedule->self->drained;
-    const bool is_settled = (!is_wanted_here(schedule, job) && !has_failed) || up_ms >= trial_ms;
-    message->report = (struct live_run_report){.node = schedule->self->id,
-                                               .revised_ms = message->report.revised_ms,
-                                               .state = is_settled ? LIVE_RUN_NONE : LIVE_RUN_UPDATING};
-    return is_settled || run || trial_ms > SERVICES_TRIAL_MS || sent->state;
-}
-
-// Returns a digest that changes when a receiver may have lost the report: it is new, has restarted, or was
-// cut off.
-static struct hash digest_view(const struct schedule *schedule, const struct owner_rank *receivers)
-{
-    CLEANUP(buffer_deinit) struct buffer view = {0};
-    for (size_t i = 0; i <= receivers->count; i++) {
-        const struct node_id *id = i < receivers->count ? &receivers->nodes[i] : &schedule->self->id;
-        const struct members_node *member = gossip_find(schedule->fleet->gossip, id);
-        buffer_add(&view, id, sizeof *id);
-        if (member)
-            buffer_add(&view, (uint64_t[]){member->generation, member->incarnation, member->confirmed_ms},
-                       3 * sizeof(uint64_t));
-    }
-    return hash_tagged("katydid-live-view-1", buffer_view(&view));
 }
 
 static void send_report(struct schedule *schedule, struct job *job, const struct owner_rank *receivers,
@@ -231,18 +180,14 @@ static void report(struct schedule *schedule, struct job *job, const struct owne
     if (!job->spec.is_per_node && run && (run->is_service || message.uptime_ms >= LONG_RUN_MS))
         message.report.state =
             run->stop_reason || run->incarnation != job->incarnation ? LIVE_RUN_STOPPING : LIVE_RUN_RUNNING;
-    else if (!job->spec.is_per_node)
+    else
         message.report = (struct live_run_report){.node = schedule->self->id};
-    const bool has_report = job->spec.is_per_node ? find_update_state(schedule, job, run, &message)
-                                                  : message.report.state || reporter->next_ms;
+    const bool has_report = message.report.state || reporter->next_ms;
     if (has_report) {
         send_report(schedule, job, receivers, message);
         wake(schedule, job, reporter->next_ms);
     }
-    if (run && message.report.state == LIVE_RUN_UPDATING)
-        wake_soon(schedule, job);
-    else if (!run && !job->run_count && !is_wanted_here(schedule, job) &&
-             (!has_report || reporter->next_ms == UINT64_MAX))
+    if (!run && !job->run_count && (!has_report || reporter->next_ms == UINT64_MAX))
         *reporter = (struct live_reporter){0};
 }
 
@@ -286,7 +231,7 @@ void live_reports_review(struct schedule *schedule, struct job *job)
 {
     if (!job->row)
         return;
-    if (job->spec.is_service ? job->run_count || is_wanted_here(schedule, job)
+    if (job->spec.is_service ? job->run_count && !job->spec.is_per_node
                              : job->run_count && !jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
                                    can_overlap(schedule, job))
         begin_reports(schedule, job);
@@ -324,38 +269,19 @@ static void stop_extra_copies(struct schedule *schedule, struct job *job)
     }
 }
 
-// Returns true if this node may lack the report of a failed update: it has just started, or has lost contact
-// with half of the peers since the edit.
-static bool may_lack_reports(const struct schedule *schedule, const struct job *job)
+// Nodes of 1.1 cannot go back, so they restart one by one after the others have passed their trial.
+static void restart_old_node(struct schedule *schedule, struct job *job)
 {
-    const struct self *self = schedule->self;
-    const int64_t age_ms = self->wall_ms - services_revised_ms(schedule->jobs, job);
-    const uint64_t online_ms = self->now_ms - schedule->fleet->returned_ms;
-    size_t online_count = 0, lost_count = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next_peer(&self->directory, node));) {
-        const bool is_offline = fleet_is_offline(schedule->fleet, &node->id);
-        online_count += !node->is_worker && !is_offline;
-        lost_count +=
-            !node->is_worker && is_offline && (int64_t)fleet_silent_ms(schedule->fleet, &node->id) < age_ms;
-    }
-    return (lost_count && lost_count >= online_count) ||
-           (online_ms < RETURN_MS && (int64_t)online_ms < age_ms);
-}
-
-static void roll_update(struct schedule *schedule, struct job *job)
-{
-    struct live_runs *live = job->live;
-    const struct live_run *next = live_runs_find_next(schedule->jobs, job);
+    const struct live_run *next = live_runs_find_oldest(schedule->jobs, job, LIVE_RUN_OUTDATED);
+    const struct rollout_record *record = &rollout_follow(schedule->jobs, job)->record;
     if (!next || live_runs_find_oldest(schedule->jobs, job, LIVE_RUN_UPDATING) ||
-        may_lack_reports(schedule, job))
+        record->outcome == ROLLOUT_REJECTED)
         return;
-    wake_soon(schedule, job);
-    if (schedule->self->now_ms - MAX_OF(next->changed_ms, live->view_ms) < GATHER_MS)
-        return;
-    if (!node_id_equal(&live->turn, &next->report.node))
-        live->turn_ms = schedule->self->now_ms;
-    live->turn = next->report.node;
-    order_stop(schedule, job, next);
+    for (size_t i = 0; record->outcome == ROLLOUT_OPEN && i < record->count; i++)
+        if (record->members[i].phase >= ROLLOUT_PREPARING)
+            return;
+    if (schedule->self->now_ms - next->changed_ms >= PROOF_MS) // the other nodes' reports have arrived
+        order_stop(schedule, job, next);
 }
 
 static void reconcile(void *context, struct timeout *timer)
@@ -375,13 +301,11 @@ static void reconcile(void *context, struct timeout *timer)
     if (!self->is_ready)
         return;
     const struct owner_rank receivers = find_receivers(schedule, job);
-    const struct hash view = digest_view(schedule, &receivers);
+    const struct hash view = fleet_digest_contact(schedule->fleet, receivers.nodes, receivers.count);
     const bool is_new_view = !hash_equal(&view, &live->view);
     live->view = view;
-    if (is_new_view) {
-        live->view_ms = self->now_ms;
+    if (is_new_view)
         live->reporter.send_count = 0;
-    }
     if (live->has_predecessor && !has_predecessor(schedule, job)) {
         live->has_predecessor = false;
         live->seen_ms = self->wall_ms;
@@ -392,12 +316,11 @@ static void reconcile(void *context, struct timeout *timer)
     if (live_runs_prune(schedule->jobs, job))
         schedule_job(schedule, job);
     live->is_arbiter = node_id_equal(&receivers.nodes[0], &self->id);
-    if (is_new_view && !live->is_arbiter && job->spec.is_per_node)
-        live_reports_forward(schedule, job, &receivers.nodes[0]);
+
     if (job->spec.is_per_node && !node_id_is_among(&self->id, receivers.nodes, receivers.count))
         live->count = 0; // the end of an update would not be reported here
     if (live->is_arbiter && live->count)
         jobs_wake(schedule->jobs, job); // its health may change
     if (live->is_arbiter && job->spec.is_service)
-        (job->spec.is_per_node ? roll_update : stop_extra_copies)(schedule, job);
+        (job->spec.is_per_node ? restart_old_node : stop_extra_copies)(schedule, job);
 }

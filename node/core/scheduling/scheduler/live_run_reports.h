@@ -6,7 +6,7 @@
 // the replicas change, and are repeated with backoff. The first replica is the arbiter:
 //
 // - Of the copies of a service, it keeps the one that has run longest, and stops the others.
-// - For a service on every node, it lets one outdated copy restart while all others are up, like a DaemonSet.
+
 // - It names other runs that overlap in `status`. Killing half-done work is left to the operator.
 //
 // No message is acknowledged: the next report or order makes up for a lost one. The model is the control loop

@@ -18,6 +18,7 @@
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/jobs/run/output_log.h"
 #include "node/core/jobs/voting/vote_round.h"
+#include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/exit_policy.h"
@@ -197,6 +198,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
             result.receipt = ended->result.receipt;
         starts_waive(schedule, job, &result);
         ensured_on_result(schedule->sources, job, &result);
+        trial_on_result(schedule, job, run, &result);
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     }
     runs_end(schedule->runs, run);
@@ -480,6 +482,10 @@ static struct run *find_denied(const struct runs *runs, const struct frame_start
 
 void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
+    if (frame->kind == FRAME_CHECKED) {
+        trial_on_frame(schedule, frame);
+        return;
+    }
     if (frame->kind == FRAME_LISTS) {
         lists_on_piece(schedule, frame);
         return;

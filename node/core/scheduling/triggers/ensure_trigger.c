@@ -1,4 +1,4 @@
-// ensure_trigger.c - starts a job with `ensure` whenever this node owes its current version.
+// ensure_trigger.c - starts a job with `ensure` whenever this node owes the version that its rollout wants.
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/table_sync.h"
 #include "node/core/jobs/causes/ensured_versions.h"
@@ -6,7 +6,8 @@
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
-#include "node/core/jobs/job/services.h"
+
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/triggers/triggers.h"
 #include "node/ledger/ensure_cause.h"
@@ -76,11 +77,11 @@ static bool is_settled(const struct schedule *schedule, const struct job *job,
 
 // Gives the current version a new run, and returns its key.
 static struct attempts_key open_run(struct schedule *schedule, struct job *job,
-                                    struct ensured_version *version, uint64_t secrets_stamp)
+                                    struct ensured_version *version, const struct rollout_version *wanted)
 {
     struct self *self = schedule->self;
-    version->cause = ensure_cause(jobs_definition(schedule->jobs, job), &self->id, random_u64(&self->random));
-    version->secrets_stamp = secrets_stamp;
+    version->cause = ensure_cause(wanted->release, &self->id, random_u64(&self->random));
+    version->secrets_stamp = wanted->secrets_stamp;
     version->owed_ms = 0;
     ensured_store(schedule->sources, version, LEDGER_OPEN);
     return cause_key(schedule->sources, job, 0, &version->cause);
@@ -92,11 +93,11 @@ enum version_state {   // of the job's current version on this node
     VERSION_DECIDED,
 };
 
-static enum version_state state_of(const struct schedule *schedule, const struct definition *definition,
-                                   const struct ensured_version *version, uint64_t secrets_stamp)
+static enum version_state state_of(const struct schedule *schedule, const struct rollout_version *wanted,
+                                   const struct ensured_version *version)
 {
-    if (!ensure_cause_matches(&version->cause, definition, &schedule->self->id) ||
-        version->secrets_stamp != secrets_stamp)
+    if (!ensure_cause_matches(&version->cause, wanted->release, &schedule->self->id) ||
+        version->secrets_stamp != wanted->secrets_stamp)
         return VERSION_NEW;
     return version->status == LEDGER_OPEN ? VERSION_UNDECIDED : VERSION_DECIDED;
 }
@@ -116,10 +117,15 @@ static bool is_turn(struct schedule *schedule, struct job *job, struct ensured_v
 
 void triggers_scan_ensure(struct schedule *schedule, struct job *job)
 {
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct rollout_version *wanted =
+        rollout_follow(schedule->jobs, job) ? rollout_choose(schedule->jobs, job) : NULL;
+    if (!wanted) {
+        if (job->rollout && job->rollout->is_informed)
+            skip_outdated(schedule, job);
+        return;
+    }
     struct ensured_version *version = ensured_get(schedule->sources, job->name);
-    const uint64_t secrets_stamp = services_secrets_stamp(schedule->jobs, definition, INT64_MAX);
-    const enum version_state state = state_of(schedule, definition, version, secrets_stamp);
+    const enum version_state state = state_of(schedule, wanted, version);
     if (state == VERSION_DECIDED) {
         if (!outcomes_of(job)->last.due_ms) // a failure stays in `status` after its record is gone
             outcomes_add(job, version->status, version->ended_ms, "");
@@ -136,7 +142,7 @@ void triggers_scan_ensure(struct schedule *schedule, struct job *job)
     const bool is_owed = state == VERSION_NEW || (needs_another_run(schedule, job, version) && !is_held);
     if (!is_owed || !is_turn(schedule, job, version, is_held))
         return;
-    const struct attempts_key key = open_run(schedule, job, version, secrets_stamp);
+    const struct attempts_key key = open_run(schedule, job, version, wanted);
     if (is_held) {
         schedule_close(schedule, job, &key, status, hold.packed);
         return;

@@ -13,7 +13,7 @@ static void define(struct sim *sim, uint64_t version, struct sim_job job)
     job.spread = DEFINITION_SPREAD_ALL;
     job.node = "n2";
     job.workers = DEFINITION_WORKERS_YES;
-    job.ensured_since = version;
+    job.release = version;
     job.keep_ms = MINUTES(1);
     scenario_define(sim->nodes[0], &job);
 }

@@ -321,13 +321,13 @@ static void ensure_allows_a_few_starts_of_the_current_version(void **state)
     for (; definition.version <= 2; definition.version++) {
         CLEANUP(buffer_deinit) struct buffer envelope = {0};
         struct verified_answer answer;
-        definition.ensured_since = ++definition.stamp;
+        definition.release = ++definition.stamp;
         world->start.definition = support_sign_definition(&alice, &definition, &envelope).hash;
         assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
         assert_denied(world, 4, "newer version");
         for (uint64_t i = 0; i <= ENSURE_STARTS_PER_HOUR; i++) {
             CLEANUP(check_deinit) struct check check = {0};
-            world->start.cause_record = ensure_cause(&definition, &world->verified.self, i);
+            world->start.cause_record = ensure_cause(definition.release, &world->verified.self, i);
             assert_int_equal(check_start(&check, &world->check, &world->start),
                              i < ENSURE_STARTS_PER_HOUR ? 0 : CHECK_DENIED);
             replay_guard_add(&world->seen, &check.key, 1, NOW_MS);

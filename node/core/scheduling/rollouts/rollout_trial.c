@@ -1,0 +1,263 @@
+#include "node/core/scheduling/rollouts/rollout_trial.h"
+
+#include "node/core/fleet/state/runner_feed.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/ensured_versions.h"
+#include "node/core/jobs/job/job_rollout.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/services.h"
+#include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/scheduler/schedule.h"
+#include "node/ledger/run_kind.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+
+#include <string.h>
+
+enum {
+    PREPARE_MS = 500,       // between questions to the runner while it is at work,
+    RECHECK_MS = 10 * 1000, // and after it has come to an answer
+    CONTACT_MS = 5000,      // a service waits this long for a peer before it starts by what the node knows
+    INTERRUPTION_COUNT_MAX = 2, // one may be a power cut, but then the version is blamed
+};
+
+// Has the change stored and reported.
+static void publish(struct schedule *schedule, struct job *job)
+{
+    job->rollout->record.serial++;
+    job->rollout->report_count = 0;
+    timer_hasten(&schedule->self->timers, &job->rollout->timer);
+}
+
+// A reason that differs only in its reading, such as the load, is no change.
+static void move(struct schedule *schedule, struct job *job, enum rollout_phase phase, const char *reason)
+{
+    struct job_rollout *rollout = job->rollout;
+    if (rollout->own.phase == phase && reason_code(reason) == reason_code(rollout->reason))
+        return;
+    rollout->own.phase = phase;
+    reason_copy(rollout->reason, sizeof rollout->reason, reason);
+    if (phase == ROLLOUT_COMMITTED)
+        rollout->good = rollout->current.digest;
+    publish(schedule, job);
+}
+
+// Notes that this node runs `version`. However it has come to the current one, that is then on trial.
+static void note_version(struct schedule *schedule, struct job *job, const struct rollout_version *version)
+{
+    struct job_rollout *rollout = job->rollout;
+    if (rollout->own.version != version->number)
+        publish(schedule, job);
+    rollout->own.version = version->number;
+    if (version == &rollout->current && rollout->own.phase < ROLLOUT_FAILED)
+        move(schedule, job, ROLLOUT_TRIAL, "");
+}
+
+// --- before the turn ---
+
+static uint64_t prepare(struct schedule *schedule, struct job *job)
+{
+    struct self *self = schedule->self;
+    struct job_rollout *rollout = job->rollout;
+    if (job->spec.is_paused || self->drained) {
+        move(schedule, job, ROLLOUT_HOLDING, self->drained ? REASON_CONST(DRAINED) : "");
+        return UINT64_MAX;
+    }
+    if (rollout_has_turn(schedule->jobs, job) ||
+        (!job->run_count && !rollout->names_fallback && !rollout->has_stages)) {
+        if (rollout->own.phase == ROLLOUT_UNKNOWN) // the next start takes the version anyway
+            move(schedule, job, job->spec.is_per_node ? ROLLOUT_PREPARING : ROLLOUT_HOLDING, "");
+        return UINT64_MAX;
+    }
+    if (self->now_ms >= rollout->prepare_ms) {
+        rollout->prepare_ms = self->now_ms + RECHECK_MS;
+        runner_feed_record(self, &rollout->current.id);
+        outbox_frame(&self->outbox, &(struct frame){.kind = FRAME_PREPARE, .record = rollout->current.id});
+    }
+    return rollout->prepare_ms;
+}
+
+static void on_prepared(struct schedule *schedule, struct job *job, const struct frame *frame)
+{
+    const enum reason_code code = reason_code(frame->reason);
+    if (frame->ok) {
+        move(schedule, job, ROLLOUT_READY, "");
+    } else if (frame->denied.rule == FRAME_RULE_NOT_NOW) {
+        move(schedule, job, ROLLOUT_HOLDING, frame->reason);
+    } else if (code != REASON_NONE && code != REASON_WAITS_FOR_FILES &&
+               (frame->denied.rule != FRAME_RULE_PENDING || code == REASON_FILES_UNREACHABLE ||
+                reason_class(frame->reason) == REASON_CLASS_OBSTACLE)) {
+        move(schedule, job, ROLLOUT_BLOCKED, frame->reason);
+    } else {
+        if (code == REASON_WAITS_FOR_FILES || job->rollout->own.phase == ROLLOUT_UNKNOWN)
+            move(schedule, job, ROLLOUT_PREPARING, frame->reason);
+        job->rollout->prepare_ms = schedule->self->now_ms + PREPARE_MS;
+    }
+}
+
+void trial_on_frame(struct schedule *schedule, const struct frame *frame)
+{
+    struct run *run = frame->kind == FRAME_CHECKED ? runs_find(schedule->runs, &frame->run) : NULL;
+    struct job *job =
+        run ? jobs_find(schedule->jobs, run->job) : jobs_find_by_definition(schedule->jobs, &frame->record);
+    if (run)
+        run->is_checked = true;
+    if (!job || !job->rollout)
+        return;
+    if (!run && job->rollout->own.phase <= ROLLOUT_READY && !job->spec.is_paused)
+        on_prepared(schedule, job, frame);
+    timer_hasten(&schedule->self->timers, &job->rollout->timer);
+}
+
+void trial_on_answer(struct schedule *schedule, struct job *job, bool is_admitted)
+{
+    struct job_rollout *rollout = job->rollout;
+    const bool resumes = rollout->own.phase == ROLLOUT_INTERRUPTED;
+    rollout->is_informed = true;
+    if (rollout->record.outcome == ROLLOUT_REJECTED)
+        return;
+    rollout->interruption_count += resumes;
+    if (resumes && rollout->interruption_count >= INTERRUPTION_COUNT_MAX)
+        move(schedule, job, ROLLOUT_FAILED, REASON_CONST(RELEASE_INTERRUPTED));
+    else if (resumes || (is_admitted && rollout->own.phase == ROLLOUT_READY))
+        move(schedule, job, ROLLOUT_TRIAL, "");
+}
+
+// --- the trial ---
+
+// Returns why the run of a service is not `version`, or NULL if it is.
+static const char *find_difference(const struct run *run, const struct rollout_version *version)
+{
+    if (!hash_equal(&run->command, &version->digest))
+        return REASON_CONST(SERVICE_EDITED);
+    return run->secrets_stamp < version->secrets_stamp ? REASON_CONST(SERVICE_SECRET_CHANGED) : NULL;
+}
+
+const char *trial_find_stop_reason(const struct schedule *schedule, struct job *job, const struct run *run)
+{
+    const struct job_rollout *rollout = rollout_follow(schedule->jobs, job);
+    const struct rollout_version *wanted = rollout_choose(schedule->jobs, job);
+    if (wanted != &rollout->fallback)
+        return wanted && rollout_has_turn(schedule->jobs, job) ? find_difference(run, wanted) : NULL;
+    const bool has_failed =
+        rollout->own.phase == ROLLOUT_FAILED || rollout->record.outcome == ROLLOUT_REJECTED;
+    if (hash_equal(&run->command, &wanted->digest))
+        return has_failed ? find_difference(run, wanted) : NULL;
+    // Of the releases that an edit has superseded, one that has passed here may stay until the node's turn.
+    const bool may_stay =
+        hash_equal(&run->command, &rollout->good) || !find_difference(run, &rollout->current);
+    return may_stay && !has_failed ? NULL : REASON_CONST(SERVICE_ROLLED_BACK);
+}
+
+void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run)
+{
+    struct job_rollout *rollout = rollout_follow(schedule->jobs, job);
+    if (!rollout || !run_version_is_of_schedule(job, &run->key))
+        return;
+    const struct rollout_version *version = job->spec.is_ensured
+                                                ? rollout_find_ensured(schedule->jobs, job, &run->key.cause)
+                                                : rollout_choose(schedule->jobs, job);
+    if (!version && job->spec.is_ensured) // a manual run
+        return;
+    if (!version) // the start was claimed before the edit
+        version = rollout->fallback_selects_self ? &rollout->fallback : &rollout->current;
+    note_version(schedule, job, version);
+    run->start.definition = version->id;
+    run->start.is_trial = version == &rollout->current && rollout->own.phase != ROLLOUT_COMMITTED;
+    run->is_checked = !run->start.is_trial;
+    run->command = version->digest;
+    if (run->start.is_trial && rollout->own.phase == ROLLOUT_TRIAL)
+        rollout->own.run = run->id;
+}
+
+void trial_on_result(struct schedule *schedule, struct job *job, const struct run *run,
+                     const struct ledger_result *result)
+{
+    struct job_rollout *rollout = rollout_follow(schedule->jobs, job);
+    if (!rollout)
+        return;
+    timer_hasten(&schedule->self->timers, &rollout->timer);
+    if (job->spec.is_ensured || find_difference(run, &rollout->current) ||
+        !(result->status == LEDGER_OK || ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE)))
+        return;
+    if (rollout->own.phase ==
+        ROLLOUT_COMMITTED) { // too soon, if the same process ends while others are to follow
+        if (rollout->record.is_proven || !run_id_equal(&run->id, &rollout->own.run) ||
+            result->ended_ms - result->started_ms >= SERVICES_STABLE_MS)
+            return;
+        rollout->good = (struct hash){0};
+    }
+    if (rollout->own.phase == ROLLOUT_FAILED)
+        return;
+    rollout->own.run = run->id;
+    move(schedule, job, ROLLOUT_FAILED,
+         run->ended.reason[0] ? run->ended.reason
+                              : reason_make(REASON_RELEASE_EXITED, result->exit_code).packed);
+}
+
+static uint64_t review_service(struct schedule *schedule, struct job *job, struct run *run)
+{
+    const struct self *self = schedule->self;
+    struct job_rollout *rollout = job->rollout;
+    if (trial_find_stop_reason(schedule, job, run))
+        runs_check_now(schedule->runs, run);
+    if (find_difference(run, &rollout->current))
+        return UINT64_MAX;
+    note_version(schedule, job, &rollout->current);
+    if (rollout->own.phase == ROLLOUT_COMMITTED ||
+        (jobs_definition(schedule->jobs, job)->check && !run->is_checked))
+        return UINT64_MAX;
+    const uint64_t trial_ms = rollout->own.phase == ROLLOUT_FAILED ? SERVICES_STABLE_MS : SERVICES_TRIAL_MS;
+    const uint64_t uptime_ms = runs_uptime_ms(schedule->runs, run);
+    if (uptime_ms < trial_ms)
+        return self->now_ms + trial_ms - uptime_ms;
+    move(schedule, job, ROLLOUT_COMMITTED, "");
+    return UINT64_MAX;
+}
+
+static void review_ensured(struct schedule *schedule, struct job *job)
+{
+    const struct rollout_version *current = &job->rollout->current;
+    const struct ensured_version *last = ensured_get(schedule->sources, job->name);
+    if (last->status == LEDGER_OPEN || last->secrets_stamp != current->secrets_stamp ||
+        rollout_find_ensured(schedule->jobs, job, &last->cause) != current)
+        return;
+    note_version(schedule, job, current);
+    if (last->status == LEDGER_OK)
+        move(schedule, job, ROLLOUT_COMMITTED, "");
+    else
+        move(schedule, job, ROLLOUT_FAILED,
+             reason_make(REASON_RELEASE_RUN_ENDED, ledger_status_text(last->status)).packed);
+}
+
+uint64_t trial_review(struct schedule *schedule, struct job *job)
+{
+    struct job_rollout *rollout = job->rollout;
+    const bool is_rejected = rollout->record.outcome == ROLLOUT_REJECTED;
+    uint64_t next_ms = UINT64_MAX;
+    if (job->spec.is_ensured)
+        review_ensured(schedule, job);
+    else if (schedule->self->now_ms >= rollout->begun_ms + CONTACT_MS)
+        rollout->is_informed = true;
+    else
+        next_ms = rollout->begun_ms + CONTACT_MS;
+
+    for (size_t i = 0; job->spec.is_service && job->run_count && i < schedule->runs->count; i++) {
+        struct run *run = schedule->runs->items[i];
+        if (run->progress.state != ATTEMPT_RUNNING || run->stop_reason ||
+            run->incarnation != job->incarnation || strcmp(run->job, job->name) != 0)
+            continue;
+        const uint64_t passes_ms = review_service(schedule, job, run);
+        next_ms = MIN_OF(next_ms, passes_ms);
+    }
+    if (is_rejected && hash_equal(&rollout->good, &rollout->current.digest)) {
+        rollout->good = (struct hash){0};
+        publish(schedule, job);
+    }
+    if (!rollout_is_staged(job))
+        trial_on_answer(schedule, job, false);
+    const uint64_t prepare_ms =
+        rollout->own.phase <= ROLLOUT_READY && !is_rejected ? prepare(schedule, job) : UINT64_MAX;
+    return MIN_OF(next_ms, prepare_ms);
+}
