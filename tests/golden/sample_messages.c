@@ -7,6 +7,7 @@
 #include "proto/peer/live_run_message.h"
 #include "proto/peer/member_change_message.h"
 #include "proto/peer/permit_list_message.h"
+#include "proto/peer/rollout_message.h"
 #include "proto/peer/roster_message.h"
 #include "proto/peer/view_message.h"
 #include "proto/peer/vote_messages.h"
@@ -223,6 +224,20 @@ static void encode_vote(enum message_type type, struct buffer *out)
 static void encode_since_1_1(enum message_type type, struct buffer *out)
 {
     switch (type) {
+    case MESSAGE_ROLLOUT:
+        rollout_message_encode(
+            &(struct rollout_message){
+                ROLLOUT_SYNC,
+                "main/job",
+                {1, 2, 3},
+                ROLLOUT_REJECTED,
+                true,
+                &(struct rollout_member){{{1}}, 4, ROLLOUT_FAILED, 5, {{6}}, .reason = "why"},
+                1,
+                7,
+                .acknowledged = 8},
+            out);
+        break;
     case MESSAGE_LIVE_RUN:
         live_run_message_encode(&live_run, out);
         break;
@@ -325,6 +340,10 @@ void sample_message_encode(enum message_type type, struct buffer *out)
 static bool decode_since_1_1(enum message_type type, struct bytes body)
 {
     switch (type) {
+    case MESSAGE_ROLLOUT: {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        return !rollout_message_decode(body, &arena, &(struct rollout_message){0});
+    }
     case MESSAGE_LIVE_RUN:
         return live_run_message_decode(body, &(struct live_run_message){0});
     case MESSAGE_MEMBER_CHANGE:

@@ -104,6 +104,9 @@ const struct sim_version *sim_jobs_version_of(const struct sim *sim, const struc
 
 bool sim_jobs_may_finish(const struct sim *sim, const struct frame_start *start)
 {
+    if (FIND_BY(sim->jobs->names, sim->jobs->name_count, job.fallback, &start->definition))
+        return true;
+
     const struct sim_signed *item =
         FIND_BY(sim->jobs->signed_, sim->jobs->signed_count, id, &start->definition);
     return item && item->until_ms &&
@@ -355,6 +358,9 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     definition.schedule_version = name->schedule_version;
     definition.since = name->since;
     definition.release = job->release;
+    definition.fallback = job->fallback;
+    definition.stages = job->stages;
+    definition.rolls_back = job->rolls_back;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
     struct definition before;

@@ -58,6 +58,9 @@ struct sim_job {
     bool lacks_outline;     // signed as by version 1.0
     int64_t nodes_since_ms; // when an edit last changed which nodes are selected, or 0
     uint64_t release;
+    struct hash fallback;
+    struct spread stages;
+    bool rolls_back;
     const char *needs; // required feature, or NULL
     uint32_t retry_times;
     uint64_t retry_delay_ms;

@@ -70,7 +70,7 @@ static void begin(const struct self *self, struct job_rollout *rollout, struct r
     rollout->own.run = (struct run_id){0};
     rollout->reason[0] = '\0';
     rollout->interruption_count = rollout->report_count = rollout->stage_end = 0;
-    rollout->begun_ms = rollout->prepare_ms = self->now_ms;
+    rollout->edited_ms = rollout->begun_ms = rollout->prepare_ms = self->now_ms;
     rollout->is_informed = false;
     rollout->choice = NULL;
     rollout->partner_count = 0;
@@ -102,6 +102,8 @@ struct job_rollout *rollout_follow(struct jobs *jobs, struct job *job)
         return rollout;
     }
     rollout->generation = generation;
+    if (!hash_equal(&rollout->current.id, &job->spec.definition_id))
+        rollout->edited_ms = self->now_ms;
     read_versions(jobs, job, rollout);
     const struct rollout_id id = {job->incarnation, rollout->current.release, rollout->current.secrets_stamp};
     if (memcmp(&id, &rollout->record.id, sizeof id) != 0) {

@@ -1,6 +1,8 @@
 #include "node/core/scheduling/rollouts/rollout_sync.h"
 
 #include "crdt/directory_node.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
@@ -91,10 +93,21 @@ static uint64_t update_peer(struct schedule *schedule, struct job *job, const st
     return partner->confirmed;
 }
 
+// Returns false if the offline peer was declared dead before the job's last edit, both by the signer's clock
+// and by its arrival.
+static bool may_know_edit(const struct schedule *schedule, const struct job *job, const struct node_id *node)
+{
+    const struct self *self = schedule->self;
+    const struct members_node *member = gossip_find(schedule->fleet->gossip, node);
+    const uint64_t dead_ms = MAX_OF(member ? member->state_ms : 0, schedule->fleet->returned_ms);
+    return dead_ms >= job->rollout->edited_ms ||
+           (int64_t)(self->now_ms - dead_ms) < self->wall_ms - services_revised_ms(schedule->jobs, job);
+}
+
 uint64_t rollout_sync_send(struct schedule *schedule, struct job *job, uint64_t *next_ms)
 {
     const struct self *self = schedule->self;
-    const int64_t age_ms = MAX_OF(self->wall_ms - services_revised_ms(schedule->jobs, job), 0);
+
     AUTO_FREE int64_t *serials = NULL;
     size_t count = 0, capacity = 0;
     for (const struct directory_node *node = NULL; (node = directory_next_peer(&self->directory, node));) {
@@ -102,7 +115,7 @@ uint64_t rollout_sync_send(struct schedule *schedule, struct job *job, uint64_t 
             continue;
         if (!fleet_is_offline(schedule->fleet, &node->id))
             *APPEND(serials, count, capacity) = (int64_t)update_peer(schedule, job, &node->id, next_ms);
-        else if ((int64_t)fleet_silent_ms(schedule->fleet, &node->id) < age_ms)
+        else if (may_know_edit(schedule, job, &node->id))
             *APPEND(serials, count, capacity) = 0;
     }
     if (!count)

@@ -48,9 +48,9 @@ static void collect_status(const struct control_reply *reply, void *context)
 {
     struct status *status = context;
     if (reply->kind == CONTROL_REPLY_JOB && health_is_bad(reply->is.job.health))
-        *status = (struct status){
-            status->bad_count + 1, strstr(reply->is.job.problem, "SERVICE_UPDATE_HALTED"),
-            strstr(reply->is.job.problem, "RUNS_OVERLAP"), strstr(reply->is.job.problem, "GROUP_EXCEEDED")};
+        *status = (struct status){status->bad_count + 1, strstr(reply->is.job.problem, "RELEASE_NODE_SILENT"),
+                                  strstr(reply->is.job.problem, "RUNS_OVERLAP"),
+                                  strstr(reply->is.job.problem, "GROUP_EXCEEDED")};
 }
 
 static struct status status_at(struct sim_node *node)

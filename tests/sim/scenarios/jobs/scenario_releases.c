@@ -1,0 +1,280 @@
+// scenario_releases.c - new versions of services and of jobs with `ensure`: stages, going back, and late
+// nodes.
+#include <string.h>
+
+#include "tests/sim/world/scenario.h"
+
+enum { PEER_COUNT = 3, NODE_COUNT = 7 };
+
+static const struct definition_trigger ALWAYS = {.kind = DEFINITION_EVERY,
+                                                 .period_ms = 1000,
+                                                 .from_end = true,
+                                                 .restarts = true},
+                                       ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+static const struct sim_job SERVICE = {.waits = &ALWAYS,
+                                       .every_ms = 1000,
+                                       .from_end = true,
+                                       .spread = DEFINITION_SPREAD_ALL,
+                                       .work = {"for=4000000000"}},
+                            SETUP = {.waits = &ENSURE,
+                                     .spread = DEFINITION_SPREAD_ALL,
+                                     .work = {"for=2000"},
+                                     .stages = {SPREAD_ROLLING, .batch_count = 2}};
+#define GOOD "for=3000000000"
+#define BAD  "for=6000"
+
+struct world {
+    struct sim *sim;
+    struct sim_job job;
+    struct hash old, new;
+};
+
+static void release(struct world *world, const char *work)
+{
+    world->job.work[0] = work;
+    world->job.release++;
+    world->job.fallback = world->old;
+    scenario_define(world->sim->nodes[0], &world->job);
+    world->new = sim_jobs_find(world->sim, "app")->definition;
+}
+
+static struct world begin(uint64_t seed, struct sim_job job)
+{
+    struct world world = {
+        scenario_begin_with_workers(seed, PEER_COUNT, NODE_COUNT - PEER_COUNT, "2026-09-22 10:00:20"),
+        .job = job};
+    world.job.name = "app";
+    world.job.workers = DEFINITION_WORKERS_YES;
+    sim_run(world.sim, 15000);
+    release(&world, job.work[0]);
+    sim_run(world.sim, MINUTES(1));
+    world.old = world.new;
+    return world;
+}
+
+enum seen { EVER, RUNNING, LAST };
+
+// Counts the nodes that have started the version, that run it now, or that have started no other since.
+static int count(const struct world *world, const struct hash *version, enum seen seen)
+{
+    unsigned nodes = 0;
+    assert_string_equal(world->sim->failure, "");
+    for (size_t i = 0; i < world->sim->check->start_count; i++) {
+        const struct sim_start *start = &world->sim->check->starts[i];
+        if (seen == LAST)
+            nodes &= ~(1U << start->node);
+        if (hash_equal(&start->definition, version) &&
+            (seen != RUNNING || (!start->ended_ms && !start->is_lost)))
+            nodes |= 1U << start->node;
+    }
+    return __builtin_popcount(nodes);
+}
+
+static struct sim_node *await_canary(struct world *world)
+{
+    for (int i = 0; i < 600 && !count(world, &world->new, EVER); i++)
+        sim_run(world->sim, 100);
+    assert_int_equal(count(world, &world->new, EVER), 1);
+    return world->sim->nodes[sim_check_last_start(world->sim, "app")->node];
+}
+
+static void collect_problem(const struct control_reply *reply, void *code)
+{
+    if (reply->kind != CONTROL_REPLY_JOB || !health_is_bad(reply->is.job.health))
+        return;
+    const char *problem = reply->is.job.problem;
+    const enum reason_code found = reason_code(problem) == REASON_FINDING_REPORTED
+                                       ? reason_code(reason_string(problem, "problem").text)
+                                       : reason_code(problem);
+    *(enum reason_code *)code = found ? found : REASON_UNKNOWN;
+}
+
+static void expect(struct world *world, int old_count, int new_count, enum reason_code problem)
+{
+    const enum seen seen = world->job.waits == &ENSURE ? LAST : RUNNING;
+    enum reason_code code = REASON_NONE;
+    sim_run(world->sim, MINUTES(3));
+    assert_int_equal(count(world, &world->old, seen), old_count);
+    assert_int_equal(count(world, &world->new, seen), new_count);
+    scenario_request(world->sim->nodes[1],
+                     &(struct control_request){.kind = CONTROL_JOBS, .job = "", .run = ""}, collect_problem,
+                     &code);
+    assert_int_equal(code, problem);
+}
+
+static void reboot(struct sim *sim, unsigned nodes, uint64_t off_ms)
+{
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        if (nodes >> i & 1)
+            sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, off_ms);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        if (nodes >> i & 1)
+            sim_node_switch_on(sim->nodes[i]);
+}
+
+static void stages_follow_the_canary_and_pass_an_offline_node(void **state)
+{
+    (void)state;
+    struct world world = begin(1, SERVICE);
+    sim_node_power_cut(world.sim->nodes[3]);
+    world.job.stages = (struct spread){SPREAD_ROLLING, .canary_count = 1, .batch_count = 3, .wait_ms = 20000};
+    release(&world, GOOD);
+    await_canary(&world);
+    sim_run(world.sim, 25000);
+    assert_int_equal(count(&world, &world.new, EVER), 1);
+    sim_run(world.sim, 30000);
+    assert_int_equal(count(&world, &world.new, EVER), 4);
+    expect(&world, 0, 6, REASON_NONE);
+    sim_node_switch_on(world.sim->nodes[3]);
+    expect(&world, 0, 7, REASON_NONE);
+    const size_t start_count = scenario_starts(world.sim, "app");
+    reboot(world.sim, 0x7f, 5000);
+    expect(&world, 0, 7, REASON_NONE);
+    assert_int_equal(scenario_starts(world.sim, "app"), start_count + NODE_COUNT);
+    scenario_end(world.sim);
+}
+
+static void a_rejected_version_never_starts_again(void **state)
+{
+    (void)state;
+    struct world world = begin(2, SERVICE);
+    release(&world, BAD);
+    expect(&world, 7, 0, REASON_RELEASE_REJECTED);
+    assert_int_equal(scenario_starts(world.sim, "app"), NODE_COUNT + 2);
+    reboot(world.sim, 0x7f, MINUTES(26 * 60));
+    expect(&world, 7, 0, REASON_RELEASE_REJECTED);
+    assert_int_equal(scenario_starts(world.sim, "app"), 2 * NODE_COUNT + 2);
+    release(&world, GOOD);
+    expect(&world, 0, 7, REASON_NONE);
+    scenario_end(world.sim);
+}
+
+static void a_node_goes_back_while_it_is_cut_off(void **state)
+{
+    (void)state;
+    for (int loses_power = 0; loses_power < 2; loses_power++) {
+        struct world world = begin(3, SERVICE);
+        release(&world, loses_power ? GOOD : BAD);
+        const size_t canary = await_canary(&world)->index;
+        sim_net_isolate(world.sim, canary);
+        reboot(world.sim, (unsigned)loses_power << canary, 1000);
+        expect(&world, 7, 0, REASON_RELEASE_NODE_SILENT);
+        sim_net_heal_all(world.sim);
+        if (loses_power)
+            expect(&world, 0, 7, REASON_NONE);
+        else
+            expect(&world, 7, 0, REASON_RELEASE_REJECTED);
+        scenario_end(world.sim);
+    }
+}
+
+static void a_node_that_cannot_start_the_version_keeps_the_old_one(void **state)
+{
+    (void)state;
+    struct world world = begin(4, SERVICE);
+    world.sim->nodes[4]->runner.lacks_account = true;
+    release(&world, GOOD);
+    expect(&world, 1, 6, REASON_RELEASE_BLOCKED);
+    world.sim->nodes[4]->runner.lacks_account = false;
+    expect(&world, 0, 7, REASON_NONE);
+    scenario_end(world.sim);
+}
+
+static void a_single_copy_goes_back_and_fails_over_to_the_good_version(void **state)
+{
+    (void)state;
+    struct sim_job job = SERVICE;
+    job.spread = DEFINITION_SPREAD_ONE;
+    job.not_node = "n2";
+    struct world world = begin(5, job);
+    for (int is_good = 0; is_good < 2; is_good++) {
+        release(&world, is_good ? GOOD : BAD);
+        expect(&world, !is_good, is_good, is_good ? REASON_NONE : REASON_RELEASE_REJECTED);
+        const size_t start_count = scenario_starts(world.sim, "app");
+        reboot(world.sim, 1U << sim_check_last_start(world.sim, "app")->node, MINUTES(2));
+        expect(&world, !is_good, is_good, is_good ? REASON_NONE : REASON_RELEASE_REJECTED);
+        assert_int_equal(scenario_starts(world.sim, "app"), start_count + 1);
+    }
+    scenario_end(world.sim);
+}
+
+static void ensure_stops_at_a_failure_and_goes_back_if_asked(void **state)
+{
+    (void)state;
+    static const struct {
+        bool rolls_back;
+        uint32_t failed_percent;
+        int tried_count, new_count;
+        enum reason_code problem;
+    } CASES[] = {{false, 0, 4, 4, REASON_RELEASE_REJECTED},
+                 {true, 0, 4, 0, REASON_RELEASE_REJECTED},
+                 {true, 20, 7, 6, REASON_RELEASE_FAILED}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct world world = begin(6, SETUP);
+        world.job.rolls_back = CASES[i].rolls_back;
+        world.job.stages.failed_percent = CASES[i].failed_percent;
+        world.job.work[1] = "failing-node=4";
+        release(&world, "for=2000");
+        expect(&world, NODE_COUNT - CASES[i].new_count, CASES[i].new_count, CASES[i].problem);
+        assert_int_equal(count(&world, &world.new, EVER), CASES[i].tried_count);
+        scenario_end(world.sim);
+    }
+}
+
+static void a_minority_admits_nodes_only_if_the_others_were_offline_before_the_edit(void **state)
+{
+    (void)state;
+    struct world world = begin(7, SERVICE);
+    world.job.stages = (struct spread){SPREAD_ROLLING, .batch_count = 1};
+    sim_run(world.sim, 300);
+    release(&world, GOOD);
+    scenario_partition(world.sim, 0x01, 0x7e);
+    sim_node_power_cut(world.sim->nodes[2]);
+    expect(&world, 6, 0, REASON_RELEASE_NO_MAJORITY);
+    sim_node_power_cut(world.sim->nodes[0]);
+    world.job.priority = 70;
+    scenario_define(world.sim->nodes[1], &world.job);
+    world.new = sim_jobs_find(world.sim, "app")->definition;
+    expect(&world, 0, 5, REASON_NONE);
+    scenario_end(world.sim);
+}
+
+// The first fault comes at a random moment of the first admission.
+static void no_fault_widens_the_first_stage(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 100; seed < 140; seed++) {
+        struct world world = begin(seed, SERVICE);
+        struct sim *sim = world.sim;
+        release(&world, BAD);
+        sim_run(sim, sim_random(sim, seed % 2 ? 500 : 4000));
+        for (int i = 0; i < 4; i++) {
+            const unsigned nodes = (unsigned)sim_between(sim, 1, 0x7e);
+            if (sim_chance(sim, 600))
+                scenario_partition(sim, nodes, 0x7f & ~nodes);
+            else
+                reboot(sim, nodes, sim_random(sim, 30000));
+            sim_run(sim, sim_random(sim, 40000));
+            sim_net_heal_all(sim);
+        }
+        expect(&world, 7, 0, REASON_RELEASE_REJECTED);
+        assert_in_range(count(&world, &world.new, EVER), 0, 1);
+        scenario_end(sim);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(stages_follow_the_canary_and_pass_an_offline_node),
+        cmocka_unit_test(a_rejected_version_never_starts_again),
+        cmocka_unit_test(a_node_goes_back_while_it_is_cut_off),
+        cmocka_unit_test(a_node_that_cannot_start_the_version_keeps_the_old_one),
+        cmocka_unit_test(a_single_copy_goes_back_and_fails_over_to_the_good_version),
+        cmocka_unit_test(ensure_stops_at_a_failure_and_goes_back_if_asked),
+        cmocka_unit_test(a_minority_admits_nodes_only_if_the_others_were_offline_before_the_edit),
+        cmocka_unit_test(no_fault_widens_the_first_stage),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
