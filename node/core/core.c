@@ -214,6 +214,13 @@ static void on_heartbeat(struct core *core, const struct frame *frame)
     hand_over_if_slow(core);
 }
 
+static void send_needed(struct core *core, const struct hash *record)
+{
+    run_events_send_successor(&core->schedule, record);
+    if (!run_events_send_upstream(&core->schedule, record))
+        runner_feed_record(&core->self, record);
+}
+
 static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
@@ -234,9 +241,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         warn_if_rejected(core, frame);
         return;
     case FRAME_NEED:
-        run_events_send_successor(&core->schedule, &frame->record);
-        if (!run_events_send_upstream(&core->schedule, &frame->record))
-            runner_feed_record(&core->self, &frame->record);
+        send_needed(core, &frame->record);
         return;
     case FRAME_FILE_CHANGED:
         triggers_on_file(&core->schedule, frame);

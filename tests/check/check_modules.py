@@ -21,7 +21,7 @@ def modules(prefix, names):
 CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
     "fleet": "state+membership+transport+workers",
     "jobs": "job+run+groups+voting+content+replication+causes+deliveries+answers",
-    "scheduling": "triggers+backlog+scheduler+ownership+alerts",
+    "scheduling": "triggers+backlog+scheduler+ownership+alerts+rollouts",
     "requests": "ingest+clock+join+query+runs+chains+reconcile api",
     "routing": "handlers+clone+../core+../core_setup+../core_state",
 }

@@ -214,6 +214,12 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
     }
 }
 
+static bool route_vote(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
+{
+    return type == MESSAGE_VOTE ? vote_wait_on_reply(&core->schedule, from, body)
+                                : voter_receive(&core->voter, from, (enum message_type)type, body);
+}
+
 // Passes a message to its handler. Returns false if it is malformed, in which case the link is closed.
 static bool route_message(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
 {
@@ -280,11 +286,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_HEALTH_FORWARDED:
     case MESSAGE_HEALTH_WANT:
         return health_report_received(&core->schedule, from, (enum message_type)type, body);
-    case MESSAGE_VOTE:
-        return vote_wait_on_reply(&core->schedule, from, body);
     default:
-        return vote_message_is(type) ? voter_receive(&core->voter, from, (enum message_type)type, body)
-                                     : route_query(core, from, type, body);
+        return (vote_message_is(type) ? route_vote : route_query)(core, from, type, body);
     }
 }
 
