@@ -82,6 +82,8 @@ jobs:
     success_codes: 0,3
     success_pattern: done
     failure_pattern: error
+    check: "true"
+    check_within: 26s
     output_limit: 2M
     keep: {for: 9d, runs: 25}
   from-stream: {stream: "true", spread: all, script: "#!/bin/sh\necho\n", args: [a]}

@@ -35,6 +35,11 @@ static bool check_output_pattern(struct job_reading *reading, const struct job_f
            job_reading_fail(reading, node, "output is searched line by line; use text with no line break");
 }
 
+static bool check_has_check(struct job_reading *reading, const struct job_file_node *node)
+{
+    return reading->definition->check || job_reading_fail(reading, node, "this needs a `check` (--check)");
+}
+
 static void print_shell(struct buffer *out, const void *record)
 {
     yaml_writer_lines(out, ((const struct definition *)record)->shell);
@@ -555,6 +560,12 @@ const struct job_key job_keys[] = {
     {"failure_pattern", NULL, PLAIN(failure_pattern),
      OPTION("failure-pattern", "TEXT", "fail if an output line contains this text, even if the run would "
             "otherwise succeed"), .check = check_output_pattern},
+    {"check", NULL, PLAIN(check),
+     OPTION("check", "LINE", "fail unless this /bin/sh command line succeeds; it is tried every second after "
+            "the command has succeeded, or beside a new version of a service")},
+    {"check_within", NULL, PLAIN(check_limit_ms),
+     OPTION("check-within", "DUR", "how long to keep trying --check", .default_text = "30s"),
+     .check = check_has_check},
 
     {"output_limit", NULL, PLAIN(output_limit_bytes),
      OPTION("output-limit", "SIZE", "how much output to keep per run; the middle of longer output is dropped",

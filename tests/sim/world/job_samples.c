@@ -43,6 +43,7 @@ static const char *const CONTEXTS[] = {"",
                                        "spread: all\n",
                                        "after: up\nenv: {A: x}\n",
                                        "retry: 1\n",
+                                       "check: work\n",
                                        "attach: work\n",
                                        "at: '2026-09-22T10:02Z'\n",
                                        "script: \"#!/bin/sh\\ntrue\\n\"\n"};
