@@ -138,6 +138,8 @@ void job_text_side_commands(const struct definition *definition, struct buffer *
     const char *condition = conditions_command(&definition->when);
     if (condition)
         buffer_add_format(out, " (condition: %s)", condition);
+    if (definition->check)
+        buffer_add_format(out, " (check: %s)", definition->check);
     for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].command)
             buffer_add_format(out, " (stream: %s)", definition->triggers[i].command);
