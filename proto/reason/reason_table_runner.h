@@ -324,6 +324,9 @@
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
+    ROW(CHECK_FAILED, OTHER, "its check did not succeed within {limit:duration} ({cause:reason})") \
+    ROW(CHECK_UNFINISHED, OTHER, "its check had not succeeded yet") \
+    ROW(TRY_KILLED, OTHER, "the last try was still running") \
     ROW(FILES_UNREACHABLE, OTHER, "no reachable node has all of the files") \
     ROW(FILES_MISSING, OTHER, "no node has the files any more|; attach or collect them again") \
     ROW(FILES_NO_SPACE, OBSTACLE, "no space for the files on this node|; free some on the agent's disk") \

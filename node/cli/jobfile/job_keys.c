@@ -37,7 +37,7 @@ static bool check_output_pattern(struct job_reading *reading, const struct job_f
 
 static bool check_has_check(struct job_reading *reading, const struct job_file_node *node)
 {
-    return reading->definition->check || job_reading_fail(reading, node, "this needs a `check` (--check)");
+    return reading->definition->check || job_reading_fail(reading, node, "this needs `check`");
 }
 
 static void print_shell(struct buffer *out, const void *record)

@@ -320,7 +320,7 @@ size_t policy_list_variable_rules(const struct policy *policy, const struct defi
             out[count++] =
                 (struct env_file_rule){policy->path, policy->lines[i].pattern, policy->lines[i].allows};
     AUTO_FREE char *command = join_command(definition);
-    if (needs_exception(policy, command) ||
+    if (needs_exception(policy, command) || shell_needs_exception(policy, definition->check) ||
         shell_needs_exception(policy, conditions_command(&definition->when)) ||
         shell_needs_exception(policy, stream_command(definition)))
         out[count++] = (struct env_file_rule){policy->path, "*", false};
@@ -359,12 +359,16 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
         *ret_reason = policy->problem;
         return false;
     }
-    if (definition->is_upgrade)
-        return allows_upgrade(policy, ret_reason);
-    struct definition condition = *definition, stream = *definition;
-    stream.shell = stream_command(definition);
-    condition.shell = conditions_command(&definition->when);
-    return allows(policy, definition, ret_reason) &&
-           (!condition.shell || allows(policy, &condition, ret_reason)) &&
-           (!stream.shell || allows(policy, &stream, ret_reason));
+    if (definition->is_upgrade ? !allows_upgrade(policy, ret_reason)
+                               : !allows(policy, definition, ret_reason))
+        return false;
+    const char *const lines[] = {conditions_command(&definition->when), stream_command(definition),
+                                 definition->check};
+    struct definition further = *definition;
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        further.shell = lines[i];
+        if (further.shell && !allows(policy, &further, ret_reason))
+            return false;
+    }
+    return true;
 }

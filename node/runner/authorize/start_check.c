@@ -87,6 +87,10 @@ static struct hash hash_command(const struct definition *definition)
         hasher_add_text(&hasher, "upstream files");
     for (size_t i = 0; i < definition->files.collect_count; i++)
         add_optional_text(&hasher, definition->files.collect[i]);
+    if (definition->check) {
+        hasher_add_text(&hasher, "check");
+        add_optional_text(&hasher, definition->check);
+    }
     return hasher_finish(&hasher);
 }
 

@@ -25,7 +25,7 @@ void processes_freeze_now(struct processes *processes, struct processes_run *run
 
 static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
-    if (run->state != PROCESSES_RUNNING || run->is_frozen)
+    if (run->state != PROCESSES_RUNNING || run->is_frozen || processes_is_checking(run))
         return;
     run->is_frozen = true;
     if (run->frame.pid)

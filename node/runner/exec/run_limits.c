@@ -246,8 +246,11 @@ static void explain_failure(const struct run_limits *limits, const struct cgroup
     // Check the cgroup's `oom` counter, which alone shows whether the run hit its own memory limit or the
     // whole machine ran out of memory.
     if (limits->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
-        cgroup_read(cgroup, "memory.events", "oom_kill "))
-        reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
+        cgroup_read(cgroup, "memory.events", "oom_kill ")) {
+        if (reason_code(ended->reason) != REASON_CHECK_FAILED)
+            ended->reason[0] = '\0';
+        frame_add_reason(ended, reason_make(REASON_MEMORY_LIMIT, size).packed);
+    }
     if (limits->memory == RUN_LIMITS_RLIMIT)
         frame_add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
     if (limits->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))

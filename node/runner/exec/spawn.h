@@ -29,6 +29,7 @@
 #include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/secret_files.h"
 #include "node/runner/exec/user_account_lookup.h"
+#include "proto/base/number_list.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition_options.h"
@@ -52,6 +53,14 @@ struct spawn_limits {     // a zero field means no limit
     const char *cpus; // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
 };
 
+struct spawn_check {
+    const char *line; // NULL for none
+    uint64_t limit_ms;
+    bool is_beside; // it runs beside the command; otherwise after it, and the other members apply
+    struct number_list after_codes; // the exit codes with which the command may have succeeded
+    uint64_t grace_ms;              // for the processes that the command leaves, unless they are kept
+};
+
 // A new pointer in this struct needs a line in supervisor_protocol.c.
 struct spawn_request {
     char *const *argv;             // NULL-terminated; argv[0] without a slash is searched in `path`
@@ -73,6 +82,7 @@ struct spawn_request {
     struct output_forwarder_options forwarding; // for the supervisor
     enum definition_kill_mode kill_mode;        // likewise
     enum definition_kill_signal kill_signal;    // likewise
+    struct spawn_check check;                   // likewise
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)
     bool is_dry_run; // the child only checks that the program could start, and exits instead of calling exec

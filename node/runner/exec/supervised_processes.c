@@ -29,6 +29,23 @@ bool processes_is_finishing(const struct processes_run *run)
     return run->state == PROCESSES_ENDED && run->files.task.words.size;
 }
 
+bool processes_is_checking(const struct processes_run *run)
+{
+    return run->has_check && reason_find(run->child->report.diagnosis.reason.packed, REASON_CHECK_UNFINISHED);
+}
+
+bool processes_is_checked(const struct processes_run *run)
+{
+    if (run->kind != PROCESSES_SERVICE || run->state != PROCESSES_RUNNING)
+        return false;
+    return !run->has_check || (run->child->report.pid && !run->child->report.diagnosis.reason.packed[0]);
+}
+
+static bool has_failed_check(const struct processes_run *run)
+{
+    return run->has_check && reason_code(run->child->report.diagnosis.reason.packed) == REASON_CHECK_FAILED;
+}
+
 bool processes_is_busy(const struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++)
@@ -196,7 +213,8 @@ bool processes_update(struct processes *processes, struct processes_run *run, ui
     run->frame.pid = report->pid;
     if (is_first && report->pid && run->is_frozen)
         processes_freeze_now(processes, run, now_ms);
-    if (report->is_output_incomplete && run->kind == PROCESSES_SERVICE) // only a restart gives it a log again
+    // Only a restart gives a service whose output is incomplete a log again.
+    if (run->kind == PROCESSES_SERVICE && (report->is_output_incomplete || has_failed_check(run)))
         processes_signal(processes, run, FRAME_TERM, PROCESSES_NOT_STOPPED, now_ms);
     if (report->phase != SUPERVISOR_EXITED)
         return report->phase > SUPERVISOR_EXITED;
@@ -242,7 +260,8 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
 {
     frame->result.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     frame->result.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    bool is_ok = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->result.exit_code);
+    bool is_ok = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->result.exit_code) &&
+                 !has_failed_check(run);
     frame->result.status = is_ok ? LEDGER_OK : STATUS_OF[run->cause];
     if (frame->reason[0])
         return; // the command never started, and the reason is already set
@@ -251,10 +270,14 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
         reason = reason_make(run->state == PROCESSES_KILLED ? REASON_TIME_LIMIT_KILLED : REASON_TIME_LIMIT);
     else if (frame->result.status == LEDGER_LOST)
         reason = reason_make(REASON_AGENT_STOPPED);
+    else if (frame->result.status == LEDGER_FAILED && has_failed_check(run))
+        reason = run->child->report.diagnosis.reason;
     else if (frame->result.status == LEDGER_FAILED && frame->result.signal)
         reason = reason_make(REASON_SIGNAL, frame->result.signal, strsignal(frame->result.signal));
     else if (frame->result.status == LEDGER_FAILED)
         reason = explain_exit(run, frame->result.exit_code);
+    if (frame->result.status == LEDGER_TIMEOUT && processes_is_checking(run))
+        reason_append(&reason, REASON_CONST(CHECK_UNFINISHED));
     reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
@@ -333,7 +356,9 @@ static void explain_restrictions(struct processes_run *run, bool has_survivor)
         supervisor_mask_names(&report, run->masker);
     if (program[0])
         frame_add_reason(&run->frame, reason_make(REASON_SET_ID_IGNORED, program).packed);
-    if (run->state != PROCESSES_RUNNING && leftover[0] && !has_survivor)
+    const bool has_killed = run->state != PROCESSES_RUNNING || (run->has_check && !run->keeps_background);
+    if (has_killed && leftover[0] && !has_survivor &&
+        !(run->kind == PROCESSES_SERVICE && has_failed_check(run)))
         frame_add_reason(&run->frame, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
 }
 

@@ -13,7 +13,8 @@
 // which lasts as long as its daemon.
 //
 // Only a RUNNING run can be frozen (run_limits.h): from STOP, or from when it has a process,
-// until CONTINUE, TERM or KILL. Its time limit is paused meanwhile.
+// until CONTINUE, TERM or KILL. Its time limit is paused meanwhile. STOP is ignored during a check, whose
+// time would run out.
 //
 // The read ends of the output pipes stay open until the result is acknowledged, so that a restarted network
 // process can read the output that is not yet on disk. Pipes of a command without output are closed when it
@@ -100,6 +101,7 @@ struct processes_run {
     struct hash receipt;      // of an at-most-once run (proto/record/ballot.h), otherwise zero
     bool has_output_patterns; // the network process decides whether the command has succeeded
     bool keeps_background;    // the job has `background: keep`
+    bool has_check;           // the job has one, and the run is not a service past its trial
     enum processes_kind kind;
     struct files_supply supply;
     struct processes_files files;
@@ -137,6 +139,9 @@ bool processes_is_busy(const struct processes *processes);
 bool processes_has_result(const struct processes_run *run);
 // Returns true if the command has ended, and its files are still to be checked or collected.
 bool processes_is_finishing(const struct processes_run *run);
+bool processes_is_checking(const struct processes_run *run); // its check has begun, and has no result
+// Returns true for a running service that has passed its check, or needs none.
+bool processes_is_checked(const struct processes_run *run);
 // Closes the run's pipes if it produced no output and no writer remains. Returns true if they were closed.
 bool processes_close_silent(struct processes_run *run);
 // Discards data from the stdout and stderr pipes up to the stream offsets in `until`, as far as it is

@@ -16,6 +16,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/idle_memory.h"
+#include "node/runner/exec/side_command.h"
 #include "node/runner/exec/stop_signal.h"
 #include "node/runner/exec/supervisor_protocol.h"
 #include "proto/base/text.h"
@@ -46,7 +47,95 @@ struct supervision { // of one command
     int values;                        // owned; the file behind $KATYDID_OUTPUT, or 0
     uint64_t report_at_ms, tick_at_ms; // monotonic, or UINT64_MAX
     unsigned tick_count;               // in this phase
+    struct side_command check;
+    struct spawn_check check_plan; // without its line
+    bool keeps_background;
+    uint64_t exited_ms; // monotonic; when a command ended whose check is to follow, or 0
 };
+
+// --- the check ---
+
+static void end_check(struct supervision *self, struct reason failure)
+{
+    self->report.diagnosis.reason =
+        failure.packed[0] ? reason_make(REASON_CHECK_FAILED, self->check_plan.limit_ms, failure.packed)
+                          : failure;
+}
+
+static void begin_check(struct supervision *self)
+{
+    side_command_begin(&self->check, clock_now_ms() + self->check_plan.limit_ms);
+    reason_append(&self->report.diagnosis.reason, REASON_CONST(CHECK_UNFINISHED));
+    self->report_at_ms = 0;
+}
+
+static void open_check(struct supervision *self, const struct spawn_request *request, int log)
+{
+    if (!request->check.line)
+        return;
+    self->check_plan = request->check;
+    self->check_plan.line = NULL;
+    self->keeps_background = request->forwarding.keeps_background;
+    if (!side_command_open(&self->check, request, "check", request->check.line, log))
+        end_check(self, reason_make(REASON_START_ERROR, strerror(errno)));
+    else if (request->check.is_beside)
+        begin_check(self);
+}
+
+static void close_check(struct supervision *self, int status)
+{
+    const bool is_cancelled = self->check.state == SIDE_COMMAND_CANCELLED;
+    const struct reason failure = side_command_close(&self->check, status);
+    if (!is_cancelled)
+        end_check(self, failure);
+    self->report_at_ms = 0;
+}
+
+// Stops what the command has left, so that a doomed daemon cannot make the check pass. Returns true when
+// done.
+static bool clear_leftovers(struct supervision *self, uint64_t now_ms)
+{
+    char name[PROCESS_SET_NAME_SIZE];
+    if (self->keeps_background || process_set_is_empty(&self->set, name))
+        return true;
+    if (!self->exited_ms)
+        self->exited_ms = now_ms;
+    if (now_ms < self->exited_ms + REPORT_MS)
+        return false;
+    memcpy(self->report.leftover, name, sizeof name);
+    const bool is_late = now_ms >= self->exited_ms + self->check_plan.grace_ms;
+    if (is_late)
+        process_set_signal(&self->set, SIGKILL);
+    else
+        stop_signal_send(&self->stop, &self->set, 0);
+    return is_late;
+}
+
+static bool is_check_wanted(struct supervision *self)
+{
+    const int status = self->report.status;
+    if (self->fate != SET_HELD)
+        return false;
+    if (self->report.phase == SUPERVISOR_RUNNING)
+        return true;
+    if (self->check_plan.is_beside) // the service may have daemonized
+        return !process_set_is_empty(&self->set, self->report.leftover);
+    return WIFEXITED(status) && number_list_has(&self->check_plan.after_codes, (unsigned)WEXITSTATUS(status));
+}
+
+static bool is_check_next(const struct supervision *self)
+{
+    return self->check.state == SIDE_COMMAND_WAITING && self->report.phase == SUPERVISOR_EXITED;
+}
+
+static void advance_check(struct supervision *self, uint64_t now_ms)
+{
+    if (!is_check_wanted(self))
+        side_command_cancel(&self->check, now_ms);
+    else if (is_check_next(self) && clear_leftovers(self, now_ms))
+        begin_check(self);
+    side_command_tick(&self->check, now_ms);
+}
 
 // --- starting ---
 
@@ -87,6 +176,7 @@ static void spawn_forwarded(struct supervision *self, const struct spawn_request
         const pid_t pid = output_forwarder_fork(&forwarder);
         self->forwarder = MAX_OF(pid, 0);
         report->is_output_incomplete = pid < 0;
+        open_check(self, request, pipes.errors[1]);
     }
     spawn_close_writers(&pipes);
     close(pipes.output[0]);
@@ -106,8 +196,8 @@ static void start(struct supervision *self, const int files[SUPERVISOR_FILE_COUN
         report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
     else if (needs_forwarder(request, self->sinks[0]))
         spawn_forwarded(self, request);
-    else
-        (void)!spawn_exec(request, &direct, &report->pid, &report->diagnosis);
+    else if (spawn_exec(request, &direct, &report->pid, &report->diagnosis))
+        open_check(self, request, self->sinks[1]);
     if (request)
         self->stop = (struct stop_signal){.mode = request->kill_mode, .signal = request->kill_signal};
     if (request && report->pid && self->values)
@@ -140,6 +230,8 @@ static void reap(struct supervision *self)
     while ((pid = wait4(-1, &status, WNOHANG | __WALL, &usage)) > 0)
         if (pid == self->forwarder)
             end_forwarder(self, status != 0);
+        else if (pid == self->check.helper)
+            close_check(self, status);
         else
             supervisor_record_exit(&self->report, pid, status, &usage);
     self->report.is_idle = pid < 0;
@@ -148,7 +240,7 @@ static void reap(struct supervision *self)
 static bool has_set_ended(struct supervision *self)
 {
     return self->report.is_idle || self->fate == SET_RELEASED || self->tick_count >= KILL_TICK_COUNT ||
-           process_set_is_empty(&self->set, self->report.leftover);
+           (!self->check.helper && process_set_is_empty(&self->set, self->report.leftover));
 }
 
 // Moves through the phases as far as possible, and schedules the report.
@@ -157,6 +249,8 @@ static void advance(struct supervision *self, uint64_t now_ms)
     struct supervisor_report *report = &self->report;
     const enum supervisor_phase before = report->phase;
     reap(self);
+    if (self->check.helper)
+        advance_check(self, now_ms);
     if (self->fate == SET_STOPPING && !report->is_idle)
         stop_signal_send(&self->stop, &self->set, report->phase == SUPERVISOR_RUNNING ? report->pid : 0);
     if (self->fate == SET_KILLED && !report->is_idle)
@@ -202,6 +296,8 @@ static void send_report(struct supervision *self)
     struct supervisor_report report = self->report;
     struct masker *masker = report.phase >= SUPERVISOR_EXITED ? self->masker : NULL;
     supervisor_mask_names(&report, masker);
+    if (self->check.helper && !self->check_plan.is_beside && report.phase == SUPERVISOR_EXITED)
+        report.phase = SUPERVISOR_RUNNING;
     supervisor_wire_report(&wire, &report);
     if (masker) {
         uint8_t memory[SUPERVISOR_VALUES_SIZE];
@@ -234,7 +330,9 @@ static void wait_for_event(struct supervision *self, uint64_t now_ms)
 {
     struct pollfd ready[] = {{.fd = self->socket, .events = POLLIN}, {.fd = self->signals, .events = POLLIN}};
     uint64_t wake_ms = MIN_OF(self->report_at_ms, self->tick_at_ms);
-    if (self->fate == SET_STOPPING && self->stop.children.count)
+    if (self->check.helper)
+        wake_ms = MIN_OF(wake_ms, self->check.wake_at_ms);
+    if ((self->fate == SET_STOPPING && self->stop.children.count) || is_check_next(self))
         wake_ms = MIN_OF(wake_ms, now_ms + TICK_MS);
     (void)poll(ready, COUNT_OF(ready), wake_ms == UINT64_MAX ? -1 : (int)(MAX_OF(wake_ms, now_ms) - now_ms));
     if (ready[0].revents)

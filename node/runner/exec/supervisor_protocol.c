@@ -172,6 +172,7 @@ static void walk_request(struct walk *walk, const struct spawn_request *request)
     block(walk, &request->standard_input.data, request->standard_input.size);
     block(walk, &request->event_data.data, request->event_data.size);
     text(walk, &request->script);
+    text(walk, &request->check.line);
     text(walk, &request->limits.cpus);
     text(walk, &file->path);
     block(walk, &file->rules, file->rule_count * sizeof *file->rules);

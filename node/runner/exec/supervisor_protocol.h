@@ -9,6 +9,9 @@
 // Masking takes up to 100 ms with the largest secrets, which the runner's loop cannot spare. So from EXITED
 // on, the supervisor of a run with secrets masks the names in its report, and appends the byte 1 and the
 // result of supervisor_read_values. Those of 1.1 do neither.
+//
+// The state of a check is in `diagnosis.reason`: it includes CHECK_UNFINISHED from the first try, and then
+// becomes CHECK_FAILED or empty. A command whose check follows it is reported as RUNNING until then.
 #ifndef NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
 #define NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
 

@@ -48,6 +48,14 @@ void runner_report_result(struct runner *runner, struct processes_run *run)
         child_send(&runner->child, &run->frame);
 }
 
+void runner_report_checked(struct runner *runner, struct processes_run *run)
+{
+    if (!processes_is_checked(run))
+        return;
+    runner_report_started(runner, run);
+    child_send(&runner->child, &(struct frame){.kind = FRAME_CHECKED, .run = run->id});
+}
+
 static void send_run(struct runner *runner, struct processes_run *run)
 {
     if (run->output >= 0) {
@@ -56,6 +64,7 @@ static void send_run(struct runner *runner, struct processes_run *run)
         run->is_reported = true;
         memcpy(frame.consumed, run->consumed, sizeof frame.consumed);
         child_send_pipes(&runner->child, &frame, run->output, run->errors);
+        runner_report_checked(runner, run);
     }
     runner_report_result(runner, run);
 }

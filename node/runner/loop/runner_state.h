@@ -118,6 +118,7 @@ void runner_update_addresses(struct runner *runner);
 // Sends STARTED with the run's pipes to the network process, unless it was already sent. This happens when
 // the run is RUNNER_REPORT_MS old (even if exec is still pending), or when a run that produced output ends.
 void runner_report_started(struct runner *runner, struct processes_run *run);
+void runner_report_checked(struct runner *runner, struct processes_run *run); // if processes_is_checked()
 // Reports the start of each unreported run that has been running for RUNNER_REPORT_MS.
 void runner_report_new(struct runner *runner, uint64_t now_ms);
 // Sends the run's result, unless the run has not ended or its forwarder still holds output.

@@ -73,6 +73,18 @@ static struct bytes sealed_input_of(const struct check *check, struct arena *are
     return bytes_of(sealed, sizeof *sealed);
 }
 
+static struct spawn_check plan_check(const struct definition *definition, const struct processes_run *run)
+{
+    struct spawn_check plan = {.line = definition->check,
+                               .limit_ms = (uint64_t)definition_check_limit_ms(definition),
+                               .is_beside = run->kind == PROCESSES_SERVICE,
+                               .after_codes = run->success_codes,
+                               .grace_ms = run->grace_ms};
+    if (definition->success_pattern || !run->has_success_codes) // a pattern overrides any exit code
+        number_list_parse(definition->success_pattern ? "0-255" : "0", UINT8_MAX, &plan.after_codes);
+    return plan;
+}
+
 static void queue_spawn(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
                         struct processes_run *run)
 {
@@ -123,6 +135,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
+    if (run->has_check)
+        request.check = plan_check(definition, run);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
     run->child = children_prepare(&runner->children, &run->id, &request, pipes,
                                   (struct children_owner){start_on_change, runner});
@@ -168,6 +182,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                .result.list_tag = check->list_tag};
     if (run.kind == PROCESSES_SERVICE)
         run.frame.record = service_digest(definition);
+    run.has_check = definition->check && (run.kind != PROCESSES_SERVICE || check->start->is_trial);
     run.has_success_codes = definition->success_codes &&
                             number_list_parse(definition->success_codes, UINT8_MAX, &run.success_codes);
     return run;
@@ -256,6 +271,8 @@ void start_on_change(void *context, const struct children_entry *child)
         runner_report_started(runner, run);
     if (is_over)
         processes_end(&runner->processes, run, clock_wall_ms(), clock_now_ms());
+    if (run->has_check)
+        runner_report_checked(runner, run);
     processes_end_output(run);
     if (is_over)
         finish_files_begin(runner, run);

@@ -180,6 +180,8 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
         WIRE_NUMBER(wire, run->supply.socket, 4);
         WIRE_BYTES(wire, run->supply.grant.b);
     }
+    if (wire->out || wire->reader.rest.size)
+        wire_bool(wire, &run->has_check);
     return true;
 }
 

@@ -84,6 +84,14 @@ bool orphans_hold(struct schedule *schedule, const struct frame *frame)
     return true;
 }
 
+void orphans_on_checked(struct schedule *schedule, const struct frame *frame)
+{
+    const struct frame *held = FIND_BY(schedule->orphans.items, schedule->orphans.count, run, &frame->run);
+    if (held)
+        (void)!orphans_hold(schedule,
+                            &(struct frame){.kind = FRAME_CHECKED, .run = held->run, .start = held->start});
+}
+
 void orphans_on_dropped(struct orphans *orphans, const struct event_output *output)
 {
     struct frame *frame = FIND_BY(orphans->items, orphans->count, run, &output->run);

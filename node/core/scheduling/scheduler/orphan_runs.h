@@ -44,6 +44,8 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame);
 // Keeps a RUNNING or ENDED frame of an unknown run until the job's definition arrives. Returns true if the
 // frame was kept, in which case it must not be acknowledged yet.
 bool orphans_hold(struct schedule *schedule, const struct frame *frame);
+// Holds a FRAME_CHECKED too if its run is held.
+void orphans_on_checked(struct schedule *schedule, const struct frame *frame);
 // Notes that this output was discarded, so that a held run counts it as lost when it is adopted.
 void orphans_on_dropped(struct orphans *orphans, const struct event_output *output);
 // Acknowledges the ENDED frame of a run that could be neither adopted nor held. Unless the run is known to

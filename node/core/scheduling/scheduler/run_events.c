@@ -483,6 +483,7 @@ static struct run *find_denied(const struct runs *runs, const struct frame_start
 void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
     if (frame->kind == FRAME_CHECKED) {
+        orphans_on_checked(schedule, frame);
         trial_on_frame(schedule, frame);
         return;
     }
