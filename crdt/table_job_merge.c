@@ -420,7 +420,7 @@ void table_job_mark_fallbacks(struct table_job *job)
     size_t count = 0, capacity = 0;
     uint64_t incarnation = 0; // of the last record marked; definitions precede their pauses
     for (struct table_record *record = job->records; record; record = record->next) {
-        record->is_fallback = false;
+        record->is_fallback = table_job_is_last_good(record);
         record->is_hidden &= !record->is_live;
         if (!table_record_counts(record) || record->kind == TABLE_RECORD_OUTLINE)
             continue;
@@ -477,13 +477,28 @@ struct table_job_own table_job_find_own(const struct table_job *job, const struc
             continue;
         own.count++;
         own.has_open_pause |= record->is_live && record->kind == TABLE_RECORD_PAUSE;
-        if (!own.dispensable || !record->is_live)
+        if (!own.dispensable || !(record->is_live || table_job_is_last_good(record)))
             own.dispensable = record;
     }
     return own;
 }
 
 // --- queries -----------------------------------------------------------------
+
+bool table_job_is_last_good(const struct table_record *record)
+{
+    const struct table_record *active = record->kind == TABLE_RECORD_DEFINITION ? record->job->active : NULL;
+    return active && active->names_last_good && active->incarnation == record->incarnation &&
+           hash_equal(&active->lifts[active->lift_count], &record->id.hash);
+}
+
+const struct table_record *table_job_last_good(const struct table_job *job)
+{
+    const struct table_record *record = job->active && job->active->names_last_good ? job->active : NULL;
+    while (record && !table_job_is_last_good(record))
+        record = record->next;
+    return record && !table_record_is_denied(record) ? record : NULL;
+}
 
 const struct table_record *table_job_outline(const struct table_job *job)
 {

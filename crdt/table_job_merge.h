@@ -82,7 +82,8 @@ bool table_job_update(struct table_job *job, struct fingerprint *live);
 bool table_job_update_pause(struct table_job *job, struct table_record *record, struct fingerprint *live);
 // Marks the records that take effect if those of other keys become void: each key's highest definition,
 // deletion or set of pages, and the pauses and resumes of such a definition once it is deleted. Where others
-// are dropped, these are only hidden, so no key can evict what another has signed.
+// are dropped, these are only hidden, so no key can evict what another has signed. The last good version is
+// kept in the same way.
 void table_job_mark_fallbacks(struct table_job *job);
 // Returns a superseded definition, page, outline or delete below the highest ones that are kept, or NULL.
 // Hides the fallbacks among those instead.
@@ -101,6 +102,11 @@ struct table_job_own {
 
 struct table_job_own table_job_find_own(const struct table_job *job, const struct node_id *key);
 
+// Returns true for the version that its job's active definition names as `fallback`. That record is not live,
+// because version 1.1 would compute another fingerprint; a node that lacks it asks for it by id.
+bool table_job_is_last_good(const struct table_record *record);
+// Returns that version, or NULL if it is not stored or its signer has lost permission.
+const struct table_record *table_job_last_good(const struct table_job *job);
 // Returns the job's newest outline, or NULL if there is none or a later definition or deletion is known.
 const struct table_record *table_job_outline(const struct table_job *job);
 // Returns true if the job has a pause that no resume has ended and that has not expired at `wall_ms`.

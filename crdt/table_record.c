@@ -260,12 +260,15 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     record->trigger_weight = table_record_weigh(fields);
     record->size = (uint32_t)envelope.size;
     memcpy(record->envelope, envelope.data, envelope.size);
-    if (fields->kind == TABLE_RECORD_DEFINITION)
+    if (fields->kind == TABLE_RECORD_DEFINITION) {
         record->wildcard_bytes = count_wildcard_bytes(&fields->body.definition);
-    if (fields->lift_count) {
-        record->lifts = base_copy(fields->lifts, fields->lift_count * sizeof *fields->lifts);
-        record->lift_count = (uint32_t)fields->lift_count;
+        record->names_last_good = !hash_is_zero(&fields->body.definition.fallback);
     }
+    const size_t id_count = fields->lift_count + record->names_last_good;
+    record->lifts = id_count ? base_alloc(id_count, sizeof *record->lifts) : NULL;
+    record->lift_count = (uint32_t)fields->lift_count;
+    for (size_t i = 0; i < id_count; i++)
+        record->lifts[i] = i < fields->lift_count ? fields->lifts[i] : fields->body.definition.fallback;
     return record;
 }
 

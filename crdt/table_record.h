@@ -39,7 +39,7 @@ struct table_record {
     struct table_job *job;
     struct table_record *next; // next record of the same job
     // Owned. In a resume record, the ids of the pauses that it ends. In a job definition, the ids of the
-    // earlier versions that its author had seen.
+    // earlier versions that its author had seen; with `names_last_good`, its `fallback` follows them.
     struct hash *lifts;
     uint32_t lift_count;
     uint32_t size;           // size of `envelope` in bytes
@@ -51,6 +51,7 @@ struct table_record {
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers
     bool is_fallback;        // see table_job_mark_fallbacks()
     bool is_hidden;          // it would have been dropped if it were no fallback
+    bool names_last_good;    // see `lifts`
     bool is_charged, is_charged_as_live, is_obsolete; // private to crdt/table_shares.c
     bool has_outline;   // a definition that table_record_outline() has succeeded on; a cache
     uint8_t envelope[]; // the signed bytes as received

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "crdt/scope_match.h"
+#include "crdt/table_job_merge.h"
 
 enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, BURST_S = 2, WAITING_FACTOR = 16 };
 
@@ -128,10 +129,13 @@ static struct table_record *find_excess(const struct table_shares *shares, const
     const struct charge *first =
         tree_find_after(&shares->charged, &(struct charge){.owner.id = *key, .is_live = is_live});
     const struct share_amount rest = {used.count - 1, used.bytes - first->record->size};
-    return first->owner.class == SHARE_RESTRICTED &&
-                   share_reaches(rest, is_live ? shares->ceiling : shares->budget)
-               ? first->record
-               : NULL;
+    if (first->owner.class != SHARE_RESTRICTED ||
+        !share_reaches(rest, is_live ? shares->ceiling : shares->budget))
+        return NULL;
+    for (size_t i = 0; i < used.count; i++, first = tree_find_after(&shares->charged, first))
+        if (is_live || !table_job_is_last_good(first->record)) // the live definitions bound those
+            return first->record;
+    return NULL;
 }
 
 struct table_record *table_shares_find_excess(const struct table_shares *shares, const struct node_id *key)

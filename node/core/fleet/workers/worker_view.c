@@ -146,11 +146,13 @@ void views_on_job(struct worker_views *views, struct table_job *row)
     row->allows_workers = definition && definition_allows_workers(definition);
     if (!definition || !row->allows_workers)
         return;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct definition fallback = table_record_as_definition(table_job_last_good(row), &arena);
     const size_t at = first_pinned_to(views, definition->node);
     struct view_job *job = SORTED_INSERT(views->jobs, views->job_count, views->job_capacity, at);
     *job = (struct view_job){.row = row,
                              .selector = definition->node[0] ? NULL : copy_selector(definition),
-                             .has_secrets = definition->secret_count > 0};
+                             .has_secrets = definition->secret_count || fallback.secret_count};
     memcpy(job->pin, definition->node, sizeof job->pin);
     job->has_member_trigger = due_count_kind(definition, DEFINITION_MEMBER) > 0;
 }
@@ -269,11 +271,16 @@ static void add_row(struct view_set *set, const struct table_job *row)
             add(set, record->stamp, &record->id);
 }
 
-static void add_secret(struct view_set *set, const struct table_job *row, const struct node_id *worker)
+static void add_secrets(struct view_set *set, const struct table *table, const struct definition *definition,
+                        const struct node_id *worker)
 {
-    for (const struct table_record *record = row ? row->records : NULL; record; record = record->next)
-        if (record->is_live && secret_concerns(record, worker, true))
-            add(set, record->stamp, &record->id);
+    for (size_t i = 0; i < definition->secret_count; i++) {
+        const struct table_job *row =
+            table_find_secret(table, definition->namespace_name, definition->secrets[i].name);
+        for (const struct table_record *record = row ? row->records : NULL; record; record = record->next)
+            if (record->is_live && secret_concerns(record, worker, true))
+                add(set, record->stamp, &record->id);
+    }
 }
 
 static bool listens_to(const struct self *self, const struct definition *definition,
@@ -325,12 +332,15 @@ static void add_personal(struct worker_views *views, struct view_set *set, const
                          const struct directory_node *worker)
 {
     const struct table *table = &views->self->table;
-    const struct definition *definition = job->has_secrets ? table_definition(table, job->row) : NULL;
     if (job->pin[0])
         add_common(views, set, job->row);
-    for (size_t i = 0; definition && i < definition->secret_count; i++)
-        add_secret(set, table_find_secret(table, definition->namespace_name, definition->secrets[i].name),
-                   &worker->id);
+    if (job->has_secrets) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        const struct definition fallback = table_record_as_definition(table_job_last_good(job->row), &arena);
+        add_secrets(set, table, table_definition(table, job->row), &worker->id);
+        if (fallback.secret_count && selects(&fallback, worker))
+            add_secrets(set, table, &fallback, &worker->id);
+    }
     for (const struct table_run_request *request = NULL;
          job->has_targets && (request = next_request(views, job->row, request));)
         if (names(request, worker))

@@ -4,7 +4,7 @@
 // - the records that prove the worker itself and every node that is or was a peer;
 // - the jobs that select it, with their pauses and the run requests that do not name other nodes only. A
 //   transient job counts only if such a request starts it;
-// - the secrets that those jobs use, and the events that can trigger them;
+// - the secrets that those jobs or their fallbacks use, and the events that can trigger them;
 // - the outlines of the jobs that they depend on (upstream_outlines.h).
 // A job whose signer lacks permission brings neither events nor outlines.
 // Every node also has the whole authority log. Another worker's proof is sent along with a record that it

@@ -43,13 +43,11 @@ static void read_versions(const struct jobs *jobs, const struct job *job, struct
 {
     const struct self *self = jobs->self;
     const struct definition *current = jobs_definition(jobs, job);
-    const struct table_record *record =
-        table_find_record(&self->table, &(struct record_id){current->fallback});
+    const struct table_record *record = table_job_last_good(job->row);
     const struct directory_node *node = directory_find(&self->directory, &self->id);
     CLEANUP(arena_deinit) struct arena arena = {0};
     const struct definition fallback = table_record_as_definition(record, &arena);
-    const bool is_valid = record && record->job == job->row && record->kind == TABLE_RECORD_DEFINITION &&
-                          !table_record_is_denied(record) && definition_may_fall_back(current, &fallback);
+    const bool is_valid = record && definition_may_fall_back(current, &fallback);
 
     rollout->current = version_of(jobs, job->row->active, current);
     rollout->fallback = is_valid ? version_of(jobs, record, &fallback) : (struct rollout_version){0};
@@ -70,7 +68,8 @@ static void begin(const struct self *self, struct job_rollout *rollout, struct r
     rollout->own.run = (struct run_id){0};
     rollout->reason[0] = '\0';
     rollout->interruption_count = rollout->report_count = rollout->stage_end = 0;
-    rollout->edited_ms = rollout->begun_ms = rollout->prepare_ms = self->now_ms;
+    rollout->fetch_count = 0;
+    rollout->begun_ms = rollout->prepare_ms = self->now_ms;
     rollout->is_informed = false;
     rollout->choice = NULL;
     rollout->partner_count = 0;

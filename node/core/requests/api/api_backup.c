@@ -17,8 +17,9 @@
 static void reply_table(struct api *api, uint64_t client)
 {
     for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
-        for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-            if (record->is_live && (job->is_secret || !transient_is_job(table_job_get_key(job).name)))
+        for (const struct table_record *record = job->records; record; record = record->next)
+            if ((record->is_live || record == table_job_last_good(job)) &&
+                (job->is_secret || !transient_is_job(table_job_get_key(job).name)))
                 api_reply_record(api, client, table_record_bytes(record));
     answer_last(api->answers, client, 0, "%s", "");
 }

@@ -503,7 +503,9 @@ static int add_from_peer(struct ingest *ingest, const struct node_id *from, stru
 {
     struct ingest_result result;
     int outcome = ingest_from(ingest, from, envelope, &result);
-    if (outcome == 0 && should_gossip)
+    // Version 1.1 may drop an old last good version at once, and would spread it each time that it arrives.
+    const struct table_record *record = table_find_record(&ingest->self->table, &result.id);
+    if (outcome == 0 && should_gossip && !(record && table_job_is_last_good(record)))
         fleet_spread(ingest->fleet, &result.id, envelope, from);
     if (outcome == INGEST_SIGNER_UNKNOWN)
         sync_wait(ingest->net, from, envelope);

@@ -1,9 +1,11 @@
 #include "node/core/scheduling/rollouts/rollouts.h"
 
 #include "crdt/directory_node.h"
+#include "gossip/gossip.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
+#include "node/core/fleet/transport/table_sync.h"
 #include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/worker_scope.h"
@@ -12,6 +14,7 @@
 #include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/base/backoff.h"
+#include "proto/record/definition.h"
 
 #include <string.h>
 
@@ -187,6 +190,30 @@ static bool has_only_old_peers(const struct schedule *schedule)
     return true;
 }
 
+// Asks a random online peer for the fallback's record, which no sync brings. A worker asks its own peer, and
+// gets only a version that selects it.
+static void fetch_fallback(struct schedule *schedule, struct job *job)
+{
+    static const struct backoff FETCH = {500, 3600 * 1000};
+    struct self *self = schedule->self;
+    struct job_rollout *rollout = job->rollout;
+    if (!rollout->names_fallback || rollout->fallback.number ||
+        (rollout->fetch_count && self->now_ms < rollout->fetch_ms))
+        return;
+    const bool is_attached = fleet_is_attached(schedule->fleet, &self->id);
+    const struct node_id *source = gossip_home(schedule->fleet->gossip);
+    size_t count = 0;
+    for (const struct directory_node *node = NULL;
+         !is_attached && (node = directory_next_peer(&self->directory, node));)
+        if (!node_id_equal(&node->id, &self->id) && fleet_is_counted(schedule->fleet, &node->id) &&
+            !random_below(&self->random, ++count))
+            source = &node->id;
+    if (node_id_is_zero(source))
+        return;
+    rollout->fetch_ms = self->now_ms + backoff_after_ms(&FETCH, rollout->fetch_count++);
+    sync_announced(schedule->net, source, &jobs_definition(schedule->jobs, job)->fallback);
+}
+
 static void act_as_peer(struct schedule *schedule, struct job *job, bool is_first)
 {
     struct job_rollout *rollout = job->rollout;
@@ -217,6 +244,7 @@ static void review(void *context, struct timeout *timer)
     if (!self->is_ready)
         return;
 
+    fetch_fallback(schedule, job);
     struct node_id arbiter = {0};
     const bool has_arbiter = find_arbiter(schedule, job, &arbiter);
     if (jobs_runs_on(schedule->jobs, job, &self->id)) {
