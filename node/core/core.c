@@ -16,6 +16,7 @@
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/content/data_problems.h"
+#include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/deliveries/inbox_arrivals.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/owner_ranking.h"
@@ -221,14 +222,19 @@ static void send_needed(struct core *core, const struct hash *record)
         runner_feed_record(&core->self, record);
 }
 
+static void on_hello(struct core *core, const struct frame *frame)
+{
+    core->self.is_resumed |= frame->hello.is_resumed && !core->self.is_runner_ready;
+    slots_changed(core, frame->hello.slots);
+    memcpy(core->sources.check.boot, frame->hello.boot, sizeof core->sources.check.boot);
+    run_events_resume(&core->schedule);
+}
+
 static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
     case FRAME_HELLO:
-        core->self.is_resumed |= frame->hello.is_resumed && !core->self.is_runner_ready;
-        slots_changed(core, frame->hello.slots);
-        memcpy(core->sources.check.boot, frame->hello.boot, sizeof core->sources.check.boot);
-        run_events_resume(&core->schedule);
+        on_hello(core, frame);
         return;
     case FRAME_HEARTBEAT:
         on_heartbeat(core, frame);
@@ -270,6 +276,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
         return;
     case FRAME_PREPARE:
         trial_on_frame(&core->schedule, frame);
+        return;
+    case FRAME_SENSORS:
+        keeper_on_sensors(&core->ledger.contents, &frame->record, frame->ok);
         return;
     case FRAME_BALLOT:
         vote_wait_on_ballot(&core->schedule, frame);

@@ -65,8 +65,8 @@ enum effect_write_kind {
     // that is in use. Unless `record` is zero, this takes over the unfinished upload of that hash.
     EFFECT_WRITE_CONTENT,
     EFFECT_WRITE_CONTENT_COMPLETE, // notes that all chunks are stored
-    // Keeps the content, which may be zero, in place of the job's earlier attachment. That is cached, unless
-    // `after_ms` is 0.
+    // Keeps the content, which may be zero, in place of the job's attachments other than `record`. Those are
+    // cached, unless `after_ms` is 0.
     EFFECT_WRITE_CONTENT_PIN,
     // Adds `envelope` to the audit log (ledger/audit_entry.h), as having arrived at `stamp`, or if that is 0
     // when it was signed.
@@ -194,7 +194,7 @@ enum effect_content_state {
     "files" // at startup, an entry with this key names each job that has files in the store
 
 struct effect_files {
-    bool is_complete;               // the content whose hash is `ids`
+    bool is_complete[2];            // the contents whose hashes are in `ids`
     uint32_t run_count, task_count; // the whole runs and the tasks of `cause` that have an outcome
     int64_t dropped_ms; // Unix time at which any job last lost collected files for lack of space, or 0
     char dropped_job[NAME_JOB_SIZE];

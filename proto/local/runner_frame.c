@@ -326,6 +326,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_LISTS] = {ok, data},
     [FRAME_PREPARE] = {record, ok, rule, reason},
     [FRAME_CHECKED] = {run},
+    [FRAME_SENSORS] = {record, ok},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

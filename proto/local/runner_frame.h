@@ -100,6 +100,8 @@ enum frame_kind {
     // From the runner: the service `run` has passed its check, or was not on trial. Sent again after its
     // RUNNING.
     FRAME_CHECKED,
+    // Asks whether the sensor conditions of the definition `record` hold. The reply has `record` and `ok`.
+    FRAME_SENSORS,
     FRAME_KIND_COUNT,
 };
 

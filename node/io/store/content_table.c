@@ -26,12 +26,12 @@ static_assert(EFFECT_CONTENT_RESERVED == 1 && EFFECT_CONTENT_COMPLETE == 2, "the
 // A use is noted once a second for an upload, and otherwise once an hour.
 #define IS_USE_STALE AGE_MS "> iif(owner IS NULL, 1000, 3600000) "
 
-// ?1 job, ?2 hash, ?3 size, ?4 owner, ?5 account, ?6 time, ?7 hashes in use, ?8 copy, ?9 cost
+// ?1 job, ?2 hash, ?3 size, ?4 owner, ?5 account, ?6 time, ?7 hashes in use, ?8 copy, ?9 cost, ?10 other hash
 #define VALUES_OF(write, copy)                                                                               \
     SQL_VALUES(SQL_TEXT((write)->job), SQL_ID((write)->content), SQL_NUMBER((write)->size_bytes),            \
                node_id_is_zero(&(write)->signer) ? SQL_NULL : SQL_ID((write)->signer),                       \
                SQL_NODE((write)->account), SQL_NUMBER((write)->after_ms), SQL_BYTES((write)->value),         \
-               SQL_NUMBER(copy), SQL_NUMBER(cost_of(write)))
+               SQL_NUMBER(copy), SQL_NUMBER(cost_of(write)), SQL_ID((write)->record))
 #define THIS_USE  " job = ?1 AND hash = ?2 "
 #define THIS_COPY " (SELECT copy FROM content_use WHERE" THIS_USE ") "
 #define ADD_USE   "INSERT OR IGNORE INTO content_use (job, hash, size) SELECT ?1, ?2, ?3 WHERE ?3"
@@ -236,7 +236,7 @@ int content_table_complete(struct database *database, const struct effect_write 
                    "UPDATE content_use SET is_complete = 1 WHERE copy =" THIS_COPY);
 }
 
-#define OTHER_PINS " content_use INDEXED BY use_pinned WHERE is_pinned AND job = ?1 AND hash <> ?2"
+#define OTHER_PINS " content_use INDEXED BY use_pinned WHERE is_pinned AND job = ?1 AND hash NOT IN (?2, ?10)"
 
 int content_table_pin(struct database *database, const struct effect_write *write)
 {
@@ -318,15 +318,18 @@ static void read_name(sqlite3_stmt *row, int column, char ret[NAME_JOB_SIZE])
     snprintf(ret, NAME_JOB_SIZE, "%s", name ? name : "");
 }
 
+#define HAS_ID_AT(at)                                                                                        \
+    " (SELECT is_complete FROM content_use WHERE job = ?1 AND hash = substr(?2, " #at ", 32)) "
 #define SELECT_FILES "SELECT row, job, hash, size, executor FROM content_use "
 
 int content_table_list(struct result_set *set, const struct effect_query *query)
 {
-    static const char summary[] = "SELECT (SELECT is_complete FROM content_use WHERE" THIS_USE "), * FROM "
-                                  "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
-                                  "item WHERE cause = ?3 AND job = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK
-                                  " AND " SCHEMA_HAS_KNOWN_END "), "
-                                  "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
+    static const char summary[] = "SELECT" HAS_ID_AT(1) ", *," HAS_ID_AT(
+        33) "FROM "
+            "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
+            "item WHERE cause = ?3 AND job = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK " AND " SCHEMA_HAS_KNOWN_END
+            "), "
+            "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
     static const char missing[] =
         SELECT_FILES "INDEXED BY use_missing WHERE job = ?1 AND NOT is_complete AND dropped IS NULL AND "
                      "executor IS NOT NULL AND row > ?4 ORDER BY row LIMIT ?5";
@@ -339,7 +342,8 @@ int content_table_list(struct result_set *set, const struct effect_query *query)
     int outcome = 0;
     sqlite3_stmt *row = database_prepare(set->database, summary, values);
     while (database_next(set->database, row, &outcome)) {
-        files.is_complete = sqlite3_column_int(row, 0);
+        files.is_complete[0] = sqlite3_column_int(row, 0);
+        files.is_complete[1] = sqlite3_column_int(row, 5);
         files.run_count = (uint32_t)sqlite3_column_int(row, 1);
         files.task_count = (uint32_t)sqlite3_column_int(row, 2);
         files.dropped_ms = sqlite3_column_int64(row, 3);

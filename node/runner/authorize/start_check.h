@@ -111,6 +111,7 @@ struct check {
     // What the job's commands get besides their environment; set by check_secrets()
     struct opened_secrets secrets;
     struct env_file env_file;
+    bool is_preparing; // for a FRAME_PREPARE, so no run follows yet
     // Set by start_files_check()
     struct run_id copies[FILES_FOLDER_COUNT];
     char files_key[2 * HASH_SIZE + 1]; // the KEY of files_helper.h

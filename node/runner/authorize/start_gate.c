@@ -90,6 +90,7 @@ void gate_prepare(struct gate gate, const struct hash *definition)
     const struct frame_start start = {
         .definition = *definition, .cause = FRAME_SCHEDULED, .attempt = 1, .may_decline = true};
     int outcome = check_eligibility(&check, &context, &start);
+    check.is_preparing = true;
     if (!outcome && !definition_is_service(&check.definition) && !definition_is_ensured(&check.definition))
         outcome = check_deny(&check, REASON_TRIGGER_UNSUPPORTED); // its condition command is not due
     if (!outcome)

@@ -32,6 +32,7 @@ enum {
 
     // How long a copy is kept after a run last asked for it
     OBSOLETE_MS = 10 * 1000,
+    PREPARED_MS = 60 * 1000, // even on a full disk
     INCOMPLETE_MS = 10 * 60 * 1000,
     COMPLETE_MS = 8 * 24 * 3600 * 1000,
 };
@@ -181,10 +182,17 @@ static struct hash definition_of(const struct staged_files *staged, const struct
                                                                          : (struct hash){{0}};
 }
 
+static bool is_prepared(const struct staged_files *staged, const struct staged_copy *copy, uint64_t now_ms)
+{
+    const struct hash current = definition_of(staged, &copy->wish);
+    return copy->wish.is_prepared && now_ms < copy->wanted_ms + PREPARED_MS &&
+           hash_equal(&current, &copy->wish.version);
+}
+
 static bool has_expired(const struct staged_files *staged, const struct staged_copy *copy, uint64_t now_ms)
 {
     if (copy->state == COPY_OVERLAY) // its start was put off
-        return now_ms >= copy->wanted_ms + OBSOLETE_MS;
+        return now_ms >= copy->wanted_ms + OBSOLETE_MS && !is_prepared(staged, copy, now_ms);
     const struct hash definition = definition_of(staged, &copy->wish);
     if (!hash_equal(&definition, &copy->definition) || (has_served(copy) && copy->wish.is_single_use))
         return now_ms >= copy->wanted_ms + OBSOLETE_MS;
@@ -202,7 +210,8 @@ static bool make_space(struct staged_files *staged, uint64_t now_ms)
             return true;
         const bool is_idle = has_served(copy) || (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
                              (copy->state == COPY_FRESH && now_ms >= copy->wanted_ms + OBSOLETE_MS);
-        if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) && !is_in_use(staged, copy))
+        if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) && !is_in_use(staged, copy) &&
+            !is_prepared(staged, copy, now_ms))
             oldest = copy;
     }
     if (oldest)
@@ -483,6 +492,26 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
                                                ? STAGED_PENDING
                                                : STAGED_FAILED,
                                   .reason = copy->problem};
+}
+
+bool staged_is_unpacked(const struct staged_files *staged, const struct staged_wish *wish)
+{
+    for (size_t i = 0; i < staged->count; i++)
+        if (staged->items[i].state > COPY_CHANGED && hash_equal(&staged->items[i].wish.key, &wish->key))
+            return true;
+    return false;
+}
+
+void staged_pause(struct staged_files *staged, const struct hash *version)
+{
+    for (size_t i = 0; i < staged->count; i++) {
+        struct staged_copy *copy = &staged->items[i];
+        if (copy->state != COPY_INCOMPLETE || !copy->helper.child ||
+            !hash_equal(&copy->wish.version, version))
+            continue;
+        copy->helper.death_count = 0;
+        children_send(copy->helper.child, SUPERVISOR_KILL);
+    }
 }
 
 static void find_copies(struct staged_files *staged, bool is_lower)

@@ -31,11 +31,13 @@ struct staged_files {
 struct staged_wish {
     struct hash key; // runs with the same key share a copy; without overlays, one after the other
     struct node_id signer;
-    struct hash source; // stands for the nodes that upstream files come from; zero for attached files
+    struct hash version; // id of the definition that asks
+    struct hash source;  // stands for the nodes that upstream files come from; zero for attached files
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     bool expects_changes; // the run collects from it
     bool wants_copy;      // instead of an overlay
     bool is_single_use;   // no later run is expected
+    bool is_prepared;     // for a release that waits for its turn, and asks every 10 s
 };
 
 struct staged_answer {
@@ -53,6 +55,10 @@ void staged_close(struct staged_files *staged); // safe on a zeroed struct
 // Looks for a copy, and begins to make one if needed. `sources` has the words that follow `stage FOLDER`.
 struct staged_answer staged_request(struct staged_files *staged, const struct staged_wish *wish,
                                     const struct account *user, const struct files_task *sources);
+bool staged_is_unpacked(const struct staged_files *staged,
+                        const struct staged_wish *wish); // so it needs no download
+// Stops the helpers that work for the definition with this id. The next request resumes their work.
+void staged_pause(struct staged_files *staged, const struct hash *version);
 struct staged_path staged_path(const struct staged_files *staged,
                                const struct run_id *copy); // of its tree; "" for a zero id
 bool staged_needs_fingerprint(const struct staged_files *staged, const struct run_id *id);

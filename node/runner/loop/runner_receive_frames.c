@@ -111,6 +111,20 @@ static void on_prepare(struct runner *runner, const struct frame *frame)
     gate_prepare(gate_of(runner), &frame->record);
 }
 
+// There is no reply while a sensor is being read.
+static void on_sensors(struct runner *runner, const struct frame *frame)
+{
+    CLEANUP(check_deinit) struct check check = {0};
+    struct check_context context = context_of(runner);
+    const struct frame_start start = {.definition = frame->record, .cause = FRAME_SCHEDULED, .attempt = 1};
+    context.allows_pause = true;
+    const uint8_t rule = check_eligibility(&check, &context, &start) ? FRAME_RULE_NOT_NOW
+                                                                     : start_check_download(runner, &check);
+    if (rule != FRAME_RULE_PENDING)
+        child_send(&runner->child,
+                   &(struct frame){.kind = FRAME_SENSORS, .record = frame->record, .ok = !rule});
+}
+
 static void on_start(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner); // the records that authorize a start must be on disk first
@@ -248,6 +262,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_WITHDRAW] = on_withdraw,
     [FRAME_START] = on_start,
     [FRAME_PREPARE] = on_prepare,
+    [FRAME_SENSORS] = on_sensors,
     [FRAME_VOTES] = on_votes,
     [FRAME_PAYLOAD] = on_payload,
     [FRAME_SIGNAL] = on_signal,

@@ -152,6 +152,9 @@ void run_revocation_tick(struct runner *runner);
 // Has the run's files staged (start_files.c). A run whose files cannot be had may start, and then fails.
 int start_files_check(void *context, struct check *check) WARN_UNUSED;
 int start_check_conditions(void *context, struct check *check) WARN_UNUSED; // `when` (start_conditions.c)
+// Returns 0 if the sensor conditions allow a download, or else a FRAME_RULE with its reason in `check`.
+// Pauses the definition's downloads if one is false.
+uint8_t start_check_download(struct runner *runner, struct check *check);
 // Runner rule 8: records the start in the journal, then spawns its command (start.c).
 int start_run(void *context, struct check *check) WARN_UNUSED;
 

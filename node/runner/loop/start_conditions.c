@@ -8,10 +8,21 @@ static uint8_t check_sensors(struct runner *runner, struct check *check)
     static const uint8_t RULES[] = {[SENSORS_NOT_NOW] = FRAME_RULE_NOT_NOW,
                                     [SENSORS_MISSING] = FRAME_RULE_NO_SENSOR,
                                     [SENSOR_CACHE_PENDING] = FRAME_RULE_PENDING};
+    if (!check->definition.when.count)
+        return 0;
     if (!runner->sensors)
         runner->sensors = sensor_cache_new(&runner->options->machine);
     return RULES[sensor_cache_evaluate(runner->sensors, &check->definition.when, check->context->now_ms,
                                        &check->reason)];
+}
+
+uint8_t start_check_download(struct runner *runner, struct check *check)
+{
+    // A stream's command runs whatever the conditions are, so it needs its files.
+    const uint8_t rule = definition_find_stream(&check->definition) ? 0 : check_sensors(runner, check);
+    if (rule && rule != FRAME_RULE_PENDING)
+        staged_pause(&runner->staged, &check->entry->id);
+    return rule;
 }
 
 static void start_command(struct runner *runner, const struct check *check, const struct run_id *id)
@@ -69,7 +80,7 @@ static uint8_t check_conditions(struct runner *runner, struct check *check)
     // Without its user or files, skip the conditions: the run will fail at its start anyway.
     if (check->user_error || check->files_failure.packed[0])
         return 0;
-    uint8_t rule = check->definition.when.count ? check_sensors(runner, check) : 0;
+    uint8_t rule = check_sensors(runner, check);
     return !rule && (conditions_command(&check->definition.when) || may_lack_env_file(check))
                ? check_command(runner, check)
                : rule;

@@ -99,6 +99,8 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
     const struct definition *definition = &check->definition;
     const bool works_there = folder == FILES_ATTACHED && environment_works_in_files(definition);
     struct staged_wish wish = {.signer = check->entry->signer,
+                               .version = check->entry->id,
+                               .is_prepared = check->is_preparing,
                                .wants_copy = wants_copy(definition),
                                .expects_changes = works_there && definition->files.collect_count,
                                .is_single_use =
@@ -122,8 +124,8 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
     return wish;
 }
 
-// Returns true if the run has to wait.
-static bool request_copy(struct runner *runner, struct check *check, enum files_folder folder)
+// Returns the FRAME_RULE for which the run has to wait, or 0.
+static uint8_t request_copy(struct runner *runner, struct check *check, enum files_folder folder)
 {
     CLEANUP(files_task_deinit) struct files_task sources = {0};
     if (folder == FILES_ATTACHED) {
@@ -133,15 +135,18 @@ static bool request_copy(struct runner *runner, struct check *check, enum files_
         add_upstreams(&sources, check);
     }
     if (check->files_failure.packed[0])
-        return false;
+        return 0;
     const struct staged_wish wish = wish_of(check, folder, &sources);
+    const uint8_t rule = staged_is_unpacked(&runner->staged, &wish) ? 0 : start_check_download(runner, check);
+    if (rule)
+        return rule;
     const struct staged_answer answer = staged_request(&runner->staged, &wish, &check->user, &sources);
     check->copies[folder] = answer.copy;
     if (answer.state == STAGED_FAILED)
         check->files_failure = answer.reason;
     if (answer.state == STAGED_PENDING)
         check->reason = answer.reason;
-    return answer.state == STAGED_PENDING;
+    return answer.state == STAGED_PENDING ? FRAME_RULE_PENDING : 0;
 }
 
 // The job's user gets only this key, which is of no use for other copies.
@@ -168,11 +173,11 @@ int start_files_check(void *context, struct check *check)
         return 0;
     if (definition_seals_files(&check->definition))
         derive_key(runner, check);
-    bool waits = files->attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
-    waits |= files->takes_upstream && request_copy(runner, check, FILES_UPSTREAM);
-    if (!waits || check->files_failure.packed[0])
+    const uint8_t attached = files->attached.size_bytes ? request_copy(runner, check, FILES_ATTACHED) : 0;
+    const uint8_t upstream = files->takes_upstream ? request_copy(runner, check, FILES_UPSTREAM) : 0;
+    if (!(attached || upstream) || check->files_failure.packed[0])
         return check_decline(check, check->files_failure.packed);
-    check->rule = FRAME_RULE_PENDING;
+    check->rule = upstream ? upstream : attached;
     return CHECK_DENIED;
 }
 

@@ -85,6 +85,34 @@ class SlowLinks(fleet_case.FleetCase):
         self.assertIn("2 ok", sent.result().stdout + sent.result().stderr)
         self.assertEqual(copy.read_bytes(), source.read_bytes())
 
+    def test_a_download_obeys_the_conditions(self):
+        origin = self.fleet.first_node("origin")
+        device = self.fleet.join("device", origin, "--worker")
+        tc, ip = self.slow_down(origin), ["ip", "-n", self.fleet.network.name_of(device.index), "link"]
+        for words in "add wifi type veth peer name far", "set far up":
+            subprocess.run([*ip, *words.split()], check=True)
+
+        def is_downloading():
+            def sent():
+                return json.loads(subprocess.check_output([*tc, "-s", "-j", "qdisc", "show", "dev", "eth0"]))[0]["bytes"]
+            before = sent()
+            time.sleep(2)
+            return sent() - before > BYTES_PER_S // 2
+
+        source = pathlib.Path(self.fleet.path("data"))
+        source.write_bytes(os.urandom(90 * BYTES_PER_S))
+        origin.add("app", "--ensure", "--node", "device", "--when", "link=wifi", "--wait-limit", "1h", "--attach", str(source),
+                   "--shell", f"cmp {source} $KATYDID_FILES/data")
+        fleet.wait_until(lambda: device.ask("jobs"), 30, "the device has the job")
+        self.assertFalse(is_downloading())
+        subprocess.run([*ip, "set", "wifi", "up"], check=True)
+        fleet.wait_until(lambda: is_downloading() and list(pathlib.Path(device.directory).glob("files/*")), 30, "the download begins")
+        subprocess.run([*ip, "set", "wifi", "down"], check=True)
+        fleet.wait_until(lambda: not is_downloading(), 40, "the download pauses")
+        subprocess.run([*tc, *"qdisc del dev eth0 root".split()], check=True)
+        subprocess.run([*ip, "set", "wifi", "up"], check=True)
+        fleet.wait_until(lambda: origin.ended("app", "ok"), 60, "the job has run")
+
     @suite.nightly
     def test_exec_waits_for_output_that_its_result_has_overtaken(self):
         origin = self.fleet.first_node("origin")

@@ -248,6 +248,9 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
     case FRAME_SETTLED:
         sim_host_settle_files(runner, &frame->cause);
         return;
+    case FRAME_SENSORS:
+        sim_runner_send(runner, &(struct frame){.kind = FRAME_SENSORS, .record = frame->record, .ok = true});
+        return;
     case FRAME_LINE_ACK:
         (void)line_window_acknowledge(&runner->real->lines, frame);
         sim_host_send_lines(runner);

@@ -249,6 +249,30 @@ static void no_key_evicts_the_last_records_of_another(void **state)
     assert_true(hash_equal(&before, &after));
 }
 
+static void the_last_good_version_outlasts_edits_age_and_a_full_share(void **state)
+{
+    (void)state;
+    const struct envelope_signer guest = add_guest(10);
+    CLEANUP(support_record_deinit) struct support_record good = support_define(&fx, &guest, "app", 1, 1);
+    assert_int_equal(support_table_add(&fx, &good), 0);
+    struct definition definition = support_definition("app");
+    definition.authority_number = authority_log_get_head(&fx.trust.log).number;
+    definition.fallback = good.id.hash;
+    for (definition.version = 2; definition.version < 30; definition.version++) {
+        struct support_record edit = {0};
+        fx.table.shares.budget.count = definition.version < 20 ? 100 : 2;
+        edit.id = support_sign_definition(&guest, &definition, &edit.envelope);
+        assert_int_equal(support_table_take(&fx, edit), 0);
+    }
+    table_prune(&fx.table, SUPPORT_WALL_MS + 400 * DAY);
+    assert_non_null(table_job_last_good(support_table_job(&fx, "app")));
+    assert_int_equal(fx.table.records.count, 2);
+    assert_int_equal(fx.table.live.count, 1); // as in version 1.1
+    assert_int_equal(support_table_take(&fx, support_define(&fx, &guest, "app", 1, 30)), 0);
+    table_prune(&fx.table, SUPPORT_WALL_MS + 401 * DAY);
+    assert_null(table_find_record(&fx.table, &good.id));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +285,7 @@ int main(void)
         TEST(conflicts_are_limited_alike_in_any_order),
         TEST(earlier_pauses_do_not_slow_the_next),
         TEST(no_key_evicts_the_last_records_of_another),
+        TEST(the_last_good_version_outlasts_edits_age_and_a_full_share),
         TEST(pauses_of_one_key_lock_no_other_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

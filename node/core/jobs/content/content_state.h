@@ -34,7 +34,7 @@ struct content_request {
                       // damaged
 
     struct hash whole;    // the files of which `ref` is a part, or zero for a payload
-    struct hash former;   // the upload that a reservation takes over, or zero
+    struct hash former;   // the upload that a reservation takes over, what a pin leaves pinned, or zero
     bool is_payload;      // set by content.c, which then fills in `whole`
     struct node_id owner; // the key that has attached it, whose other content may supply chunks; or zero
 };

@@ -6,14 +6,17 @@
 
 #include "crdt/directory_node.h"
 #include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/content/direct_copy.h"
 #include "node/core/jobs/content/swarm.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/rollout_batches.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
+#include "proto/local/runner_frame.h"
 #include "proto/record/transient_job.h"
 
 enum {
@@ -21,13 +24,18 @@ enum {
     SLOW_MS = 5000,            // an older fetch makes way for other jobs, up to three times that count
     QUERY_COUNT = BOUND(16, 1),
     NEW_WORK_MS = 10 * 60 * 1000,
+    SENSE_MS = 2000,           // between questions about the sensors during a fetch,
+    SENSE_WAIT_MS = 10 * 1000, // and while it waits for them
+    SENSE_RETRY_MS = 500,      // without an answer: a slow sensor is still being read
 };
 
 static const struct backoff RETRY = {5000, 300000};
 
 enum need { NEED_NONE, NEED_CACHE, NEED_HANDOVER, NEED_PIN };
 
-struct lane { // the attachment or the collected files of a job; times are monotonic
+enum { CURRENT, FALLBACK, COLLECTED, LANE_COUNT };
+
+struct lane { // an attachment or the collected files of a job; times are monotonic
     size_t fetch_count;
     int64_t cursor;               // the last row of the store that this pass has tried; 1 for the attachment
     enum content_outcome outcome; // the worst of this pass
@@ -37,14 +45,20 @@ struct lane { // the attachment or the collected files of a job; times are monot
     uint64_t retry_ms, delay_ms;  // when the next pass begins, or 0
 };
 
+struct attachment {
+    struct content_ref ref;
+    bool knows_pin, is_pinned, is_handed_over;
+};
+
 struct kept_job {
     char name[NAME_JOB_SIZE]; // must be the first member
     uint64_t review_ms;       // monotonic, or UINT64_MAX
     bool is_reading, lacks_slot;
-    bool knows_pin, is_pinned, is_handed_over;
-    struct content_ref attached;
+    struct attachment attached[2]; // CURRENT, and FALLBACK if that differs
+    uint64_t sense_ms,
+        allowed_ms;   // monotonic: the next question about the sensors, and until when their yes holds
     struct hash view; // of the membership when a fetch last failed
-    struct lane attachment, collected;
+    struct lane lanes[LANE_COUNT];
 };
 
 struct keeper {
@@ -98,7 +112,7 @@ static enum need need_of_transient(struct jobs *jobs, const struct job *job, con
     const struct table_run_request *row = jobs_find_uncancelled(jobs, job);
     const bool is_new = self->wall_ms < stamp_wall_ms(job->spec.signed_since) + NEW_WORK_MS;
     const bool is_open = row ? !has_ended(jobs, job, &row->body, files) : job->has_open_fanout;
-    if (is_open && (copy_is_direct(jobs, job) ? files->is_complete : owner_is_replica(jobs, job)))
+    if (is_open && (copy_is_direct(jobs, job) ? files->is_complete[CURRENT] : owner_is_replica(jobs, job)))
         return NEED_PIN;
     if (jobs_definition(jobs, job)->is_upgrade) // its command downloads only this node's binary
         return NEED_NONE;
@@ -109,19 +123,71 @@ static enum need need_of_transient(struct jobs *jobs, const struct job *job, con
     return is_target && expects_work && jobs_runs_on(jobs, job, &self->id) ? NEED_CACHE : NEED_NONE;
 }
 
-static enum need need_of(struct jobs *jobs, const struct job *job, const struct kept_job *kept,
+static enum need need_of(struct jobs *jobs, const struct job *job, const struct kept_job *kept, size_t which,
                          const struct effect_files *files)
 {
     // A key may be renewed, so a denied job keeps what it has.
-    if (!job || !kept->attached.size_bytes || (job->spec.is_denied && !files->is_complete))
+    if (!job || !kept->attached[which].ref.size_bytes || (job->spec.is_denied && !files->is_complete[which]))
         return NEED_NONE;
     if (transient_is_job(job->name))
         return need_of_transient(jobs, job, files);
     if (jobs_runs_on(jobs, job, &jobs->self->id) || owner_is_replica(jobs, job))
         return NEED_PIN;
-    return files->is_complete && !kept->is_handed_over && !fleet_is_worker(jobs->fleet, &jobs->self->id)
+    return files->is_complete[which] && !kept->attached[which].is_handed_over &&
+                   !fleet_is_worker(jobs->fleet, &jobs->self->id)
                ? NEED_HANDOVER
                : NEED_NONE;
+}
+
+static bool is_replica(struct jobs *jobs, const struct job *job)
+{
+    return !fleet_is_worker(jobs->fleet, &jobs->self->id) && owner_is_replica(jobs, job);
+}
+
+// Returns true if the job's rollout leaves a reason to fetch the attachment now. The fallback's comes second,
+// so that it cannot take the space of the current one.
+static bool is_useful(struct jobs *jobs, const struct job *job, size_t which,
+                      const struct effect_files *files)
+{
+    const struct job_rollout *rollout = job->rollout;
+    if (!rollout)
+        return true;
+    if (rollout->record.outcome == ROLLOUT_REJECTED)
+        return which == FALLBACK || content_ref_equal(&rollout->current.files, &rollout->fallback.files);
+    if (which == CURRENT)
+        return true;
+    return (files->is_complete[CURRENT] || !rollout->current.files.size_bytes) &&
+           (rollout->record.outcome == ROLLOUT_OPEN || is_replica(jobs, job));
+}
+
+// Returns true if the job's conditions allow a fetch, and keeps asking the runner, which alone reads sensors.
+// A replica stores the files for other nodes, and may never meet the conditions.
+static bool poll_sensors(struct contents *contents, struct kept_job *kept, const struct job *job)
+{
+    struct self *self = contents->self;
+    const struct conditions *when = &jobs_definition(contents->jobs, job)->when;
+    if (when->count == (conditions_command(when) ? 1 : 0) || is_replica(contents->jobs, job))
+        return true;
+    if (self->now_ms >= kept->sense_ms) {
+        kept->sense_ms = self->now_ms + SENSE_RETRY_MS;
+        runner_feed_record(self, &job->spec.definition_id);
+        outbox_frame(&self->outbox,
+                     &(struct frame){.kind = FRAME_SENSORS, .record = job->spec.definition_id});
+    }
+    kept->review_ms = MIN_OF(kept->review_ms, kept->sense_ms);
+    return self->now_ms < kept->allowed_ms;
+}
+
+void keeper_on_sensors(struct contents *contents, const struct hash *definition, bool do_hold)
+{
+    const struct job *job = jobs_find_by_definition(contents->jobs, definition);
+    const uint64_t now_ms = contents->self->now_ms;
+    size_t at;
+    if (!job || !contents->keeper || !find(contents->keeper, job->name, &at))
+        return;
+    contents->keeper->jobs[at]->allowed_ms = do_hold ? now_ms + SENSE_WAIT_MS : 0;
+    contents->keeper->jobs[at]->sense_ms = now_ms + (do_hold ? SENSE_MS : SENSE_WAIT_MS);
+    keeper_review(contents, job->name);
 }
 
 // --- fetching ---
@@ -160,7 +226,7 @@ static void on_fetched(void *context, const struct content_result *result)
     lane->fetch_count--;
     lane->outcome = MAX_OF(lane->outcome, result->outcome);
     if (fetch->is_handover) { // the replica reports its own failure
-        fetch->kept->is_handed_over = result->outcome == CONTENT_FOUND;
+        fetch->kept->attached[lane - fetch->kept->lanes].is_handed_over = result->outcome == CONTENT_FOUND;
     } else if (result->outcome != CONTENT_FOUND) {
         lane->has_failed |= !is_excused(contents, &fetch->executor, result->outcome);
         if (lane->has_failed && !lane->failing_ms)
@@ -222,30 +288,33 @@ static void end_pass(struct contents *contents, struct kept_job *kept, struct la
     lane->retry_ms = contents->self->now_ms + lane->delay_ms + random_below(&contents->self->random, 1000);
 }
 
-static void keep_attachment(struct contents *contents, struct kept_job *kept,
+static void keep_attachment(struct contents *contents, struct kept_job *kept, size_t which,
                             const struct effect_files *files)
 {
     const struct job *job = jobs_find_present(contents->jobs, kept->name);
-    const enum need need = need_of(contents->jobs, job, kept, files);
+    const enum need need = need_of(contents->jobs, job, kept, which, files);
     const bool is_pinned = need >= NEED_HANDOVER;
-    struct lane *lane = &kept->attachment;
-    if (!kept->knows_pin || kept->is_pinned != is_pinned) {
-        struct content_request pin = {.job = kept->name};
+    struct attachment *attached = &kept->attached[which];
+    struct lane *lane = &kept->lanes[which];
+    if (!attached->knows_pin || attached->is_pinned != is_pinned) {
+        struct content_request pin = {.job = kept->name, .former = kept->attached[!which].ref.hash};
         if (is_pinned) {
-            pin.ref = kept->attached;
-            pin.owner = job->spec.signer;
+            pin.ref = attached->ref;
+            pin.owner = which == CURRENT ? job->spec.signer : job->rollout->fallback.signer;
         }
         content_state_write(contents, EFFECT_WRITE_CONTENT_PIN, &pin);
-        kept->knows_pin = contents->self->storage == EVENT_STORAGE_OK;
-        kept->is_pinned = is_pinned;
+        attached->knows_pin = contents->self->storage == EVENT_STORAGE_OK;
+        attached->is_pinned = is_pinned;
     }
-    kept->is_handed_over &= need != NEED_PIN;
-    if (need == NEED_NONE || (files->is_complete && need != NEED_HANDOVER))
+    attached->is_handed_over &= need != NEED_PIN;
+    const bool fetches = need != NEED_NONE && !files->is_complete[which] &&
+                         is_useful(contents->jobs, job, which, files) && poll_sensors(contents, kept, job);
+    if (!fetches && need != NEED_HANDOVER)
         reset(contents, lane);
     else if (!lane->cursor)
         start(contents,
               (struct keeper_fetch){.kept = kept, .lane = lane, .is_handover = need == NEED_HANDOVER},
-              &(struct effect_file){.row = 1, .ref = kept->attached});
+              &(struct effect_file){.row = 1, .ref = attached->ref});
     else if (need != NEED_CACHE ||
              lane->outcome != CONTENT_FOUND) // or cached files would displace each other for ever
         end_pass(contents, kept, lane);
@@ -254,9 +323,8 @@ static void keep_attachment(struct contents *contents, struct kept_job *kept,
 static void keep_collected(struct contents *contents, struct kept_job *kept, const struct effect_files *files)
 {
     const struct job *job = jobs_find_present(contents->jobs, kept->name);
-    const struct keeper_fetch fetch = {.kept = kept, .lane = &kept->collected};
-    if (!job || fleet_is_worker(contents->jobs->fleet, &contents->self->id) ||
-        !owner_is_replica(contents->jobs, job) || copy_is_direct(contents->jobs, job)) {
+    const struct keeper_fetch fetch = {.kept = kept, .lane = &kept->lanes[COLLECTED]};
+    if (!job || !is_replica(contents->jobs, job) || copy_is_direct(contents->jobs, job)) {
         reset(contents, fetch.lane);
         return;
     }
@@ -268,18 +336,24 @@ static void keep_collected(struct contents *contents, struct kept_job *kept, con
 
 // --- reviews ---
 
-// Returns true if the job's attachment is not the one that was last seen.
+// Returns true if the job's attachments are not those that were last seen.
 static bool update_attached(struct contents *contents, struct kept_job *kept)
 {
     const struct job *job = jobs_find_present(contents->jobs, kept->name);
-    const struct content_ref attached =
-        job ? jobs_definition(contents->jobs, job)->files.attached : (struct content_ref){0};
-    if (content_ref_equal(&attached, &kept->attached))
-        return false;
-    reset(contents, &kept->attachment);
-    kept->attached = attached;
-    kept->knows_pin = kept->is_handed_over = false;
-    return true;
+    struct content_ref refs[2] = {0};
+    bool has_changed = false;
+    if (job)
+        refs[CURRENT] = jobs_definition(contents->jobs, job)->files.attached;
+    if (job && job->rollout && !content_ref_equal(&job->rollout->fallback.files, &refs[CURRENT]))
+        refs[FALLBACK] = job->rollout->fallback.files;
+    for (size_t i = 0; i < COUNT_OF(refs); i++)
+        if (!content_ref_equal(&refs[i], &kept->attached[i].ref)) {
+            reset(contents, &kept->lanes[i]);
+            kept->attached[i] = (struct attachment){.ref = refs[i]};
+            kept->sense_ms = kept->allowed_ms = 0;
+            has_changed = true;
+        }
+    return has_changed;
 }
 
 static void on_read(struct contents *contents, void *context, const struct bytes *row)
@@ -292,7 +366,8 @@ static void on_read(struct contents *contents, void *context, const struct bytes
     wake(contents, 0);
     if (row && !update_attached(contents, kept)) {
         memcpy(&files, row->data, sizeof files);
-        keep_attachment(contents, kept, &files);
+        keep_attachment(contents, kept, CURRENT, &files);
+        keep_attachment(contents, kept, FALLBACK, &files);
         keep_collected(contents, kept, &files);
         const int64_t left_ms =
             files.dropped_ms ? DATA_PROBLEM_LOSS_MS - llabs(self->wall_ms - files.dropped_ms) : 0;
@@ -300,7 +375,7 @@ static void on_read(struct contents *contents, void *context, const struct bytes
                           left_ms > 0 ? self->now_ms + (uint64_t)left_ms : 0);
     }
     size_t at;
-    if (!row || !kept->knows_pin) {
+    if (!row || !kept->attached[CURRENT].knows_pin || !kept->attached[FALLBACK].knows_pin) {
         kept->review_ms = MIN_OF(kept->review_ms, self->now_ms + RETRY.first_ms);
     } else if (!jobs_find_present(contents->jobs, kept->name) && find(contents->keeper, kept->name, &at)) {
         SORTED_REMOVE(contents->keeper->jobs, contents->keeper->count, at);
@@ -312,9 +387,11 @@ static void start_review(struct contents *contents, struct kept_job *kept)
 {
     const struct job *job = jobs_find_present(contents->jobs, kept->name);
     update_attached(contents, kept);
-    const struct table_run_request *request = kept->attached.size_bytes && transient_is_job(kept->name)
-                                                  ? jobs_find_uncancelled(contents->jobs, job)
-                                                  : NULL;
+    const struct hash ids[] = {kept->attached[CURRENT].ref.hash, kept->attached[FALLBACK].ref.hash};
+    const struct table_run_request *request =
+        kept->attached[CURRENT].ref.size_bytes && transient_is_job(kept->name)
+            ? jobs_find_uncancelled(contents->jobs, job)
+            : NULL;
     kept->review_ms = UINT64_MAX;
     kept->lacks_slot = false;
     kept->is_reading = true;
@@ -324,8 +401,8 @@ static void start_review(struct contents *contents, struct kept_job *kept)
         (struct effect_query){.kind = EFFECT_QUERY_FILES,
                               .job = kept->name,
                               .cause = request ? request->record->id.hash : (struct hash){{0}},
-                              .ids = bytes_of(&kept->attached.hash, HASH_SIZE),
-                              .since_ms = kept->collected.cursor},
+                              .ids = bytes_of(ids, sizeof ids),
+                              .since_ms = kept->lanes[COLLECTED].cursor},
         on_read, kept);
 }
 
@@ -347,15 +424,16 @@ static uint64_t retry_if_due(const struct contents *contents, struct kept_job *k
     return 0;
 }
 
-// Collected files that stay unavailable are lost, and nothing that an operator does would end the report.
+// Collected files or a fallback's that stay unavailable are lost, and an operator cannot bring them back.
 static void report(struct contents *contents)
 {
     const char *jobs[] = {[DATA_PROBLEM_NO_SPACE] = "", [DATA_PROBLEM_UNAVAILABLE] = ""};
-    for (size_t i = 0; i < 2 * contents->keeper->count; i++) {
-        const struct kept_job *kept = contents->keeper->jobs[i / 2];
-        const struct lane *lane = i % 2 ? &kept->collected : &kept->attachment;
+    for (size_t i = 0; i < LANE_COUNT * contents->keeper->count; i++) {
+        const struct kept_job *kept = contents->keeper->jobs[i / LANE_COUNT];
+        const struct lane *lane = &kept->lanes[i % LANE_COUNT];
         const uint64_t age_ms = contents->self->now_ms - lane->failing_ms;
-        const bool is_lost = i % 2 && lane->problem == CONTENT_MISSING && age_ms > DATA_PROBLEM_LOSS_MS;
+        const bool is_lost =
+            i % LANE_COUNT != CURRENT && lane->problem == CONTENT_MISSING && age_ms > DATA_PROBLEM_LOSS_MS;
         if (lane->problem == CONTENT_NO_SPACE)
             jobs[DATA_PROBLEM_NO_SPACE] = kept->name;
         else if (lane->failing_ms && age_ms >= KEEPER_PATIENCE_MS && !is_lost)
@@ -383,8 +461,9 @@ static void advance(void *context, struct timeout *timer)
         struct kept_job *kept = keeper->jobs[(first + i) % keeper->count];
         if (kept->is_reading)
             continue;
-        const uint64_t times_ms[] = {retry_if_due(contents, kept, &kept->attachment),
-                                     retry_if_due(contents, kept, &kept->collected),
+        const uint64_t times_ms[] = {retry_if_due(contents, kept, &kept->lanes[CURRENT]),
+                                     retry_if_due(contents, kept, &kept->lanes[FALLBACK]),
+                                     retry_if_due(contents, kept, &kept->lanes[COLLECTED]),
                                      kept->lacks_slot ? next_slot_ms(keeper) : UINT64_MAX};
         uint64_t due_ms = kept->review_ms;
         for (size_t k = 0; k < COUNT_OF(times_ms); k++)
@@ -410,7 +489,7 @@ void keeper_review(struct contents *contents, const char *job)
 
 void keeper_add(struct contents *contents, struct bytes job)
 {
-    struct kept_job kept = {0};
+    struct kept_job kept = {.attached[FALLBACK].knows_pin = true}; // the first pin drops any other
     size_t at;
     snprintf(kept.name, sizeof kept.name, "%.*s", (int)job.size, (const char *)job.data);
     struct keeper *keeper = ON_DEMAND(contents->keeper);

@@ -2,7 +2,8 @@
 // run.
 //
 // - A job's attachment is needed by its replicas and by the nodes that may run it. Another peer that has it
-//   keeps it until the replicas do.
+//   keeps it until the replicas do. The same goes for the attachment of its fallback (job/job_rollout.h).
+// - Unless this node is a replica, it fetches attachments only while the job's sensor conditions hold.
 // - That of a transient job is needed by the replicas until the work has ended. Other nodes do not learn of
 //   the end, so they fetch it only for work that they have or that is new, and only into the cache.
 // - Collected files are needed wherever their result is stored, and are fetched by the peers among the
@@ -19,6 +20,8 @@ enum { KEEPER_PATIENCE_MS = 60 * 1000 }; // files that no node offers are report
 // Call for a job that has files. Also reviews it.
 void keeper_add(struct contents *contents, struct bytes job);
 void keeper_review(struct contents *contents, const char *job); // call when any job may have changed
+void keeper_on_sensors(struct contents *contents, const struct hash *definition,
+                       bool do_hold); // FRAME_SENSORS
 void keeper_deinit(struct contents *contents);
 
 #endif

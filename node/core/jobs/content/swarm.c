@@ -11,6 +11,7 @@
 #include "node/core/jobs/content/chunk_server.h"
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/content/piece_picker.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/worker_scope.h"
@@ -477,13 +478,16 @@ static void on_reserved(struct contents *contents, void *context, const struct b
     content_fetch(contents, &swarm->request, on_listed, swarm);
 }
 
-// Returns the key that has attached the content to the job's current version, or zero.
+// Returns the key that has attached the content to the job's current version or its fallback, or zero.
 static struct node_id owner_of(const struct jobs *jobs, const char *name, const struct content_ref *ref)
 {
     const struct job *job = jobs_find(jobs, name);
     const struct definition *definition = job && !job->spec.is_denied ? jobs_definition(jobs, job) : NULL;
-    return definition && content_ref_equal(&definition->files.attached, ref) ? job->spec.signer
-                                                                             : (struct node_id){{0}};
+    if (definition && content_ref_equal(&definition->files.attached, ref))
+        return job->spec.signer;
+    return definition && job->rollout && content_ref_equal(&job->rollout->fallback.files, ref)
+               ? job->rollout->fallback.signer
+               : (struct node_id){{0}};
 }
 
 // The jobs of a batch share the upload for one of them, but only once the store knows whose it is.

@@ -34,6 +34,7 @@ static struct rollout_version version_of(const struct jobs *jobs, const struct t
     return (struct rollout_version){.id = record->id.hash,
                                     .digest = service_digest(definition),
                                     .signer = table_record_signer(record),
+                                    .files = definition->files.attached,
                                     .number = definition->version,
                                     .release = is_old_service ? definition->stamp : definition->release,
                                     .secrets_stamp = services_secrets_stamp(jobs, definition, INT64_MAX)};

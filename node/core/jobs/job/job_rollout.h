@@ -12,6 +12,7 @@
 
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/ledger/rollout_record.h"
+#include "proto/record/content_ref.h"
 
 #define ROLLOUT_META_PREFIX "rollout/"
 
@@ -22,6 +23,7 @@ struct jobs;
 struct rollout_version {    // what is needed of a definition
     struct hash id, digest; // of its record; its service_digest()
     struct node_id signer;
+    struct content_ref files;
     uint64_t number, release, secrets_stamp;
 };
 

@@ -19,6 +19,7 @@
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/job/job_outcomes.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/core/jobs/job/open_occurrences.h"
@@ -378,9 +379,9 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     if (is_new || job->spec.is_denied || job->spec.is_quarantined || !table_job_is_runnable(row))
         compile_all(ingest, job);
     check_runnable(ingest, job);
-    if (definition_has_files(definition))
-        keeper_add(&ingest->ledger->contents, bytes_of_text(job->name));
     rollouts_on_job(ingest->schedule, job);
+    if (definition_has_files(definition) || (job->rollout && job->rollout->fallback.files.size_bytes))
+        keeper_add(&ingest->ledger->contents, bytes_of_text(job->name));
     if (is_new && job->spec.is_service)
         run_events_on_service(ingest->schedule, job);
     if (is_new)

@@ -218,12 +218,33 @@ static void a_transfer_ends_before_the_disk_is_full(void **state)
     close(packs.directory);
 }
 
+static void two_pins_survive_a_restart_and_a_full_store(void **state)
+{
+    (void)state;
+    for (uint8_t i = 1; i <= 3; i++) {
+        struct effect_write pin = file("main/a", i, 0);
+        assert_true(put(pin));
+        pin.record.b[0] = 1;
+        submit(pin, EFFECT_WRITE_CONTENT_PIN);
+    }
+    reopen();
+    for (uint8_t i = 0; i < ROOM_COUNT; i++)
+        assert_true(put(file("main/b", (uint8_t)(10 + i), 0)));
+    struct effect_files files = {0};
+    const struct hash ids[] = {{{2}}, {{1}}};
+    ask((struct effect_query){.kind = EFFECT_QUERY_FILES, .job = "main/a", .ids = bytes_of(ids, sizeof ids)},
+        &files, sizeof files);
+    assert_true(!files.is_complete[0] && files.is_complete[1] && has("main/a", 1) && has("main/a", 3));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_transfer_ends_before_the_disk_is_full, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(the_oldest_unused_cache_makes_way_but_not_in_vain, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(two_pins_survive_a_restart_and_a_full_store, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(an_account_displaces_only_its_own_files, set_up,
                                         support_store_tear_down),

@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 #include "node/ledger/ensure_cause.h"
+#include "node/runner/authorize/start_gate.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_dir.h"
 #include "tests/unit/support/support_nodes.h"
@@ -38,6 +39,8 @@ struct world {
     struct rate_limiter start_limiter;
     struct check_context check;
     struct frame_start start;
+    size_t step_count; // that the gate has taken in the outside world
+    bool is_prepared;
 };
 
 static void feed_job(struct world *world, const char *user)
@@ -335,12 +338,171 @@ static void ensure_allows_a_few_starts_of_the_current_version(void **state)
     }
 }
 
+// --- releases ---
+
+struct release {
+    struct definition definition;
+    struct hash id;
+    uint8_t key;
+};
+
+static const struct definition_trigger SERVICE = {.kind = DEFINITION_EVERY,
+                                                  .period_ms = 1000,
+                                                  .from_end = true,
+                                                  .restarts = true},
+                                       ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+
+static void feed_entry(struct world *world, struct authority_entry entry)
+{
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
+    struct verified_answer answer;
+    support_trust_entry(&world->trust, entry, &envelope);
+    assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
+    assert_true(answer.ok);
+}
+
+static void feed_release(struct world *world, struct release *release)
+{
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
+    const struct envelope_signer signer = support_signer(&world->trust.fleet, release->key);
+    struct verified_answer answer;
+    release->id = support_sign_definition(&signer, &release->definition, &envelope).hash;
+    assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
+}
+
+// Signs four versions. The last names the second, which is Bob's, and has only just replaced the third.
+static void feed_releases(struct world *world, const struct definition_trigger *trigger,
+                          struct release ret[4])
+{
+    static struct definition_replaced replaced;
+    const struct scope scope = support_scope_all();
+    feed_entry(world, support_operator(SUPPORT_BOB, &scope));
+    for (size_t i = 0; i < 4; i++) {
+        ret[i] = (struct release){support_definition("app"), .key = i == 1 ? SUPPORT_BOB : SUPPORT_ALICE};
+        struct definition *definition = &ret[i].definition;
+        snprintf(definition->user, sizeof definition->user, "%s", getpwuid(geteuid())->pw_name);
+        definition->triggers = trigger;
+        definition->spread = DEFINITION_SPREAD_ALL;
+        definition->authority_number = 2;
+        definition->version += i;
+        definition->release = definition->stamp += i;
+        if (i)
+            definition->fallback = ret[i == 3].id;
+        if (i == 3) {
+            replaced = (struct definition_replaced){.id = ret[2].id, .until_ms = NOW_MS};
+            definition->replaced = &replaced;
+            definition->replaced_count = 1;
+        }
+        feed_release(world, &ret[i]);
+    }
+}
+
+static struct check_context context_of(void *world)
+{
+    return ((struct world *)world)->check;
+}
+
+static int count_step(void *world, struct check *check)
+{
+    (void)check;
+    ((struct world *)world)->step_count++;
+    return 0;
+}
+
+static void note_reply(void *world, const struct check *check, const struct frame *frame)
+{
+    (void)check;
+    assert_int_equal(frame->data.size, 0);
+    ((struct world *)world)->is_prepared = frame->kind == FRAME_PREPARE && frame->ok;
+}
+
+// The host has no `start`. A refusal must come before any download or condition command.
+static bool prepares(struct world *world, const struct hash *id)
+{
+    static const struct gate_host HOST = {context_of, count_step, count_step, .send = note_reply};
+    world->step_count = 0;
+    gate_prepare((struct gate){.host = &HOST, .owner = world}, id);
+    assert_int_equal(world->step_count > 0, world->is_prepared);
+    return world->is_prepared;
+}
+
+// Offers each version's record again and tries it. `expected` has a letter for each: `p` if it can be
+// prepared and started, `s` if it can only be started, or `-`.
+static void assert_usable(struct world *world, struct release releases[4], const char *expected)
+{
+    char found[5] = "";
+    for (size_t i = 4; i-- > 0;) {
+        CLEANUP(check_deinit) struct check check = {0};
+        struct frame_start start = {
+            .definition = releases[i].id, .targeted = true, .attempt = 1, .sent_boottime_ns = 1};
+        if (definition_is_ensured(&releases[i].definition)) {
+            start.cause = FRAME_BOOT;
+            start.cause_record = ensure_cause(releases[i].definition.release, &world->verified.self, 0);
+        } else {
+            start.cause = FRAME_SCHEDULED;
+            start.due_ms = world->check.wall_ms;
+        }
+        feed_release(world, &releases[i]);
+        const bool is_prepared = prepares(world, &releases[i].id);
+        found[i] = (check_start(&check, &world->check, &start) ? "-?" : "sp")[is_prepared];
+    }
+    assert_string_equal(found, expected);
+}
+
+static void attack_releases(struct world *world, const struct definition_trigger *trigger)
+{
+    struct release releases[4];
+    struct reason reason;
+    assert_false(prepares(world, &world->start.definition)); // a scheduled job
+    feed_releases(world, trigger, releases);
+    assert_usable(world, releases, "-s-p");
+    verified_close(&world->verified);
+    assert_true(verified_open(&world->verified, world->directory, &reason));
+    world->check.wall_ms += 400 * 86400000LL;
+    assert_usable(world, releases, "-s-p");
+    struct authority_entry revocation = support_revoke(SUPPORT_BOB, support_stamp(10));
+    const struct record_prefix kept = support_prefix(&releases[1].id);
+    revocation.revoke.keep = &kept;
+    revocation.revoke.keep_count = 1;
+    feed_entry(world, revocation);
+    assert_usable(world, releases, "---p");
+}
+
+static void a_service_starts_only_its_version_and_its_fallback(void **state)
+{
+    attack_releases(*state, &SERVICE);
+}
+
+static void ensure_starts_only_its_version_and_its_fallback(void **state)
+{
+    attack_releases(*state, &ENSURE);
+}
+
+static void an_edit_withdraws_both_versions(void **state)
+{
+    struct release releases[4];
+    feed_releases(*state, &SERVICE, releases);
+    struct definition *last = &releases[3].definition;
+    last->version++;
+    strcpy(last->node, "elsewhere");
+    feed_release(*state, &releases[3]);
+    assert_usable(*state, releases, "----");
+    last->version++;
+    last->node[0] = '\0';
+    last->fallback = (struct hash){0};
+    feed_release(*state, &releases[3]);
+    assert_usable(*state, releases, "---p");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(starts_are_rate_limited),
         TEST(ensure_allows_a_few_starts_of_the_current_version),
+        TEST(a_service_starts_only_its_version_and_its_fallback),
+        TEST(ensure_starts_only_its_version_and_its_fallback),
+        TEST(an_edit_withdraws_both_versions),
         TEST(active_run_limit_denies_starts),
         TEST(unacknowledged_results_deny_starts),
         TEST(non_root_agent_cannot_switch_user),
