@@ -91,6 +91,11 @@ void gate_prepare(struct gate gate, const struct hash *definition)
         .definition = *definition, .cause = FRAME_SCHEDULED, .attempt = 1, .may_decline = true};
     int outcome = check_eligibility(&check, &context, &start);
     check.is_preparing = true;
+    check.event_ms = context.wall_ms; // the due time that a condition command sees
+    if (!outcome && context.refusal) {
+        check.rule = FRAME_RULE_PENDING;
+        outcome = check_deny_for(&check, context.refusal);
+    }
     if (!outcome && !definition_is_service(&check.definition) && !definition_is_ensured(&check.definition))
         outcome = check_deny(&check, REASON_TRIGGER_UNSUPPORTED); // its condition command is not due
     if (!outcome)

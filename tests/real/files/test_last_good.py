@@ -22,11 +22,12 @@ class LastGood(fleet_case.FleetCase):
         one.start("--files-size", "4M")
         device = self.fleet.join("device", one, "--worker")
         one.run("secret", "set", "TOKEN", "--node", "device", stdin="old-token")
-        witness = pathlib.Path(self.fleet.path("witness"))
+        witness, prepared = (pathlib.Path(self.fleet.path(name)) for name in ("witness", "prepared"))
         witness.touch()
+        prepared.touch()
         one.add("app", "--restart", "always", "--spread", "all", "--workers", "--where", "role=app", "--secret", "TOKEN", *self.attach("good"),
                 "--shell", f"echo $TOKEN $(head -n 1 $KATYDID_FILES/data) >> {witness}; exec sleep 600")
-        one.run("set", "app", "--unset", "secret", "--when", "command=false", "--shell", "false")  # never ready
+        one.run("set", "app", "--unset", "secret", "--when", f"command=echo $KATYDID_FILES >> {prepared}; false", "--shell", "false")  # never ready
         for number in range(10):
             one.run("set", "app", *self.attach(number))
         one.kill()
@@ -38,6 +39,9 @@ class LastGood(fleet_case.FleetCase):
         two = self.fleet.join("two", one)
         with contextlib.closing(control.Client(two)) as client:
             fleet.wait_until(lambda: b"exec sleep 600" in b"".join(client.messages(control.field(1, BACKUP))), 60, "a new peer backs it up")
+
+        fleet.wait_until(lambda: len(prepared.read_text().split()) >= 3, 60, "the new version is prepared repeatedly")
+        self.assertEqual(len(set(prepared.read_text().split())), 1)
 
         one.stop()
         two.stop()

@@ -33,6 +33,7 @@ struct world {
     struct verified_records verified;
     struct zone_files zones;
     struct replay_guard seen;
+    struct rate_limit intervals;
     struct processes processes;
     struct policy policies[2];
     struct account_cache accounts;
@@ -89,6 +90,7 @@ static int set_up(void **state)
                                           .boot = BOOT,
                                           .zones = &world->zones,
                                           .replay_guard = &world->seen,
+                                          .rate_limit = &world->intervals,
                                           .processes = &world->processes,
                                           .policies = {&world->policies[0], &world->policies[1]},
                                           .accounts = &world->accounts,
@@ -456,6 +458,9 @@ static void attack_releases(struct world *world, const struct definition_trigger
     assert_false(prepares(world, &world->start.definition)); // a scheduled job
     feed_releases(world, trigger, releases);
     assert_usable(world, releases, "-s-p");
+    world->check.refusal = REASON_CONST(START_STALE);
+    assert_usable(world, releases, "----");
+    world->check.refusal = NULL;
     verified_close(&world->verified);
     assert_true(verified_open(&world->verified, world->directory, &reason));
     world->check.wall_ms += 400 * 86400000LL;
