@@ -320,16 +320,17 @@ static void read_name(sqlite3_stmt *row, int column, char ret[NAME_JOB_SIZE])
 
 #define HAS_ID_AT(at)                                                                                        \
     " (SELECT is_complete FROM content_use WHERE job = ?1 AND hash = substr(?2, " #at ", 32)) "
-#define SELECT_FILES "SELECT row, job, hash, size, executor FROM content_use "
+#define HAS_FIRST_ID  HAS_ID_AT(1)
+#define HAS_SECOND_ID HAS_ID_AT(33)
+#define SELECT_FILES  "SELECT row, job, hash, size, executor FROM content_use "
 
 int content_table_list(struct result_set *set, const struct effect_query *query)
 {
-    static const char summary[] = "SELECT" HAS_ID_AT(1) ", *," HAS_ID_AT(
-        33) "FROM "
-            "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
-            "item WHERE cause = ?3 AND job = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK " AND " SCHEMA_HAS_KNOWN_END
-            "), "
-            "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
+    static const char summary[] = "SELECT" HAS_FIRST_ID ", *," HAS_SECOND_ID "FROM "
+                                  "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
+                                  "item WHERE cause = ?3 AND job = ?1 AND NOT " SCHEMA_IS_NUMBERED_TASK
+                                  " AND " SCHEMA_HAS_KNOWN_END "), "
+                                  "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
     static const char missing[] =
         SELECT_FILES "INDEXED BY use_missing WHERE job = ?1 AND NOT is_complete AND dropped IS NULL AND "
                      "executor IS NOT NULL AND row > ?4 ORDER BY row LIMIT ?5";

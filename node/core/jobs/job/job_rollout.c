@@ -2,6 +2,7 @@
 #include "node/core/jobs/job/job_rollout.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/secret_reach.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/services.h"
@@ -53,7 +54,8 @@ static void read_versions(const struct jobs *jobs, const struct job *job, struct
     rollout->current = version_of(jobs, job->row->active, current);
     rollout->fallback = is_valid ? version_of(jobs, record, &fallback) : (struct rollout_version){0};
     rollout->names_fallback = !hash_is_zero(&current->fallback);
-    rollout->fallback_selects_self = is_valid && node && directory_node_is_selected(node, &fallback);
+    rollout->fallback_selects_self = is_valid && node && directory_node_is_selected(node, &fallback) &&
+                                     !secret_find_missing(&self->table, &fallback, &self->id);
     rollout->has_stages = current->stages.kind;
     rollout->goes_back = job->spec.is_service || current->rolls_back;
 }
@@ -70,7 +72,7 @@ static void begin(const struct self *self, struct job_rollout *rollout, struct r
     rollout->reason[0] = '\0';
     rollout->interruption_count = rollout->report_count = rollout->stage_end = 0;
     rollout->fetch_count = 0;
-    rollout->begun_ms = rollout->prepare_ms = self->now_ms;
+    rollout->edited_ms = rollout->begun_ms = rollout->prepare_ms = self->now_ms;
     rollout->is_informed = false;
     rollout->choice = NULL;
     rollout->partner_count = 0;
