@@ -274,6 +274,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         if (reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES)
             attempt->awaited_total =
                 (uint16_t)MIN_OF(MAX_OF(reason_number(result->reason, "total"), 1), LIMIT_MEMBER_COUNT_MAX);
+        attempt->awaits_silent |= reason_find(result->reason, REASON_ROLLOUT_NODE_DIED) != NULL;
         attempt->waived_count = (uint8_t)result->waived_count;
         attempt->started_ms = MAX_OF(attempt->started_ms, ledger_result_started_ms(result, i));
         attempt->has_started |= result->started_ms != 0;

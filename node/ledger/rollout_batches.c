@@ -12,31 +12,49 @@ static int64_t last_claimed_ms(const struct attempts_row *task)
     return claimed_ms;
 }
 
+// Returns the rollout's last result that counts, or NULL.
+static const struct attempt *last_result(const struct attempts_row *parent, int64_t resumed_ms,
+                                         bool only_stops)
+{
+    for (size_t i = parent->attempt_count; i-- > 0;) {
+        const struct attempt *attempt = &parent->attempts[i];
+        if (attempt->status == LEDGER_OPEN || (only_stops && attempt->awaited_total))
+            continue;
+        if (!attempt->awaits_silent || attempt->ended_ms < resumed_ms)
+            return attempt;
+    }
+    return NULL;
+}
+
 const struct attempt *rollout_last_stop(const struct attempts_row *parent)
 {
-    for (size_t i = parent->attempt_count; i-- > 0;)
-        if (parent->attempts[i].status != LEDGER_OPEN && !parent->attempts[i].awaited_total)
-            return &parent->attempts[i];
-    return NULL;
+    return last_result(parent, INT64_MAX, true);
 }
 
 // Returns true if the task was last assigned to a node before the rollout was last stopped. Both times were
 // recorded by whichever node owned the job at that moment.
-static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task)
+static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task,
+                           int64_t resumed_ms)
 {
-    const struct attempt *stop = rollout_last_stop(parent);
+    const struct attempt *stop = last_result(parent, resumed_ms, true);
     return stop && last_claimed_ms(task) <= stop->ended_ms;
 }
 
 bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
-                         const struct attempts_row *task)
+                         const struct attempts_row *task, int64_t resumed_ms)
 {
     return run_task_has_failed(run_task_of_attempts(definition, task).status) && task->skip == LEDGER_OPEN &&
-           is_before_stop(parent, task) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
+           is_before_stop(parent, task, resumed_ms) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
+}
+
+static bool has_reported_loss(const struct attempts_row *task)
+{
+    const struct attempt *ended = attempts_last_ended(task);
+    return ended && ended->status == LEDGER_LOST && ended->loss != ATTEMPTS_LOSS_NONE;
 }
 
 struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
-                          const struct attempts_row *parent)
+                          const struct attempts_row *parent, int64_t resumed_ms)
 {
     struct rollout rollout = {0};
     for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &parent->key, task));) {
@@ -47,9 +65,14 @@ struct rollout rollout_of(const struct attempt_table *table, const struct defini
         const struct run_task state = run_task_of_attempts(definition, task);
         bool has_failed = run_task_has_failed(state.status);
         run_outcome_add(&rollout.tasks, state);
-        if (is_before_stop(parent, task) || (state.status != LEDGER_OK && !has_failed))
+        if (is_before_stop(parent, task, resumed_ms) || (state.status != LEDGER_OK && !has_failed))
             continue;
-        rollout.fresh_count += has_failed;
+        if (state.status == LEDGER_LOST && !has_reported_loss(task)) {
+            rollout.lost_count++;
+            rollout.lost = task->key.target;
+        } else {
+            rollout.fresh_count += has_failed;
+        }
         rollout.ended_ms = MAX_OF(rollout.ended_ms, task->settled_ms);
     }
     return rollout;
@@ -72,9 +95,10 @@ bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms)
     return rollout_is_stopped(parent, resumed_ms) || rollout_awaits_nodes(parent);
 }
 
-bool rollout_is_watched(const struct attempts_row *parent, const struct attempts_row *task)
+bool rollout_is_watched(const struct attempts_row *parent, const struct attempts_row *task,
+                        int64_t resumed_ms)
 {
-    const struct attempt *ended = attempts_last_ended(parent);
+    const struct attempt *ended = last_result(parent, resumed_ms, false);
     return run_status_so_far(task) == LEDGER_OK && (!ended || last_claimed_ms(task) > ended->ended_ms);
 }
 
@@ -121,6 +145,12 @@ bool rollout_must_stop(struct rollout_counts counts, const struct spread *parts)
 {
     return counts.failed_count >
            (counts.ok_count < parts->canary_count ? 0 : counts.count * parts->failed_percent / 100);
+}
+
+bool rollout_can_spare(struct rollout_counts counts, uint32_t silent_count, const struct spread *parts)
+{
+    counts.failed_count += silent_count;
+    return !rollout_must_stop(counts, parts);
 }
 
 uint32_t rollout_batch_count(struct rollout_counts counts, const struct spread *parts)

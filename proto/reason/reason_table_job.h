@@ -320,7 +320,7 @@
     ROW(TASK_NOT_STARTED, OTHER, "the node has no record of this run") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
     ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \
-    ROW(ROLLOUT_NODE_DIED, OTHER, "{node} went offline after its task") \
+    ROW(ROLLOUT_NODE_DIED, OTHER, "waits until {node}, which went offline, is back and reports success") \
     ROW(ROLLOUT_AWAITS_NODES, OTHER, \
         "{count:number} of {total:number} nodes ok; waiting for {node}[ and {more:number} more] to come online until {until:time}") \
     ROW(ROLLOUT_AWAITS_REBOOT, OTHER, \

@@ -20,7 +20,6 @@ enum {
 };
 
 struct one_off_problems {
-    struct reason reasons[PRINTED_COUNT_MAX];
     const char *texts[CONTROL_NAME_COUNT_MAX + PRINTED_COUNT_MAX];
     struct control_problem findings[CONTROL_NAME_COUNT_MAX + PRINTED_COUNT_MAX];
 };
@@ -92,6 +91,15 @@ static uint32_t *counter_of(struct one_off_item *item, const struct control_run 
     return run_task_has_failed(status) ? &item->failed_count : &item->unrun_count;
 }
 
+static void explain_stop(struct one_off_item *item, const char *reason)
+{
+    item->finding = reason_make(REASON_FINDING_EXEC_STOPPED, item->name);
+    const char *silent = reason_find(reason, REASON_ROLLOUT_NODE_DIED);
+    if (silent)
+        reason_append(&item->finding,
+                      reason_make(REASON_ROLLOUT_NODE_DIED, reason_string(silent, "node").text).packed);
+}
+
 // Counts the latest task of each node, so that a retry replaces a failure.
 static bool count_exec(struct client *client, struct one_off_item *item)
 {
@@ -102,7 +110,9 @@ static bool count_exec(struct client *client, struct one_off_item *item)
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
         const struct control_run *row = &reply.is.run;
         if (!latest_run && reason_find(row->reason, REASON_ROLLOUT_STOPPED))
-            item->finding = REASON_FINDING_EXEC_STOPPED;
+            explain_stop(item, row->reason);
+        if (!latest_run && reason_code(row->reason) == REASON_ROLLOUT_AWAITS_REBOOT)
+            reason_append(&item->finding, row->reason);
         latest_run = latest_run ? latest_run : counter_of(item, row);
         const uint64_t node = short_hash(row->target.b, bytes_of_text(""));
         if (run_target_of(&row->target) != RUN_ANY_NODE && !hash_index_get(&counted, node)) {
@@ -110,8 +120,8 @@ static bool count_exec(struct client *client, struct one_off_item *item)
             ++*counter_of(item, row);
         }
     }
-    if (!item->finding && item->failed_count)
-        item->finding = REASON_FINDING_EXEC_FAILED;
+    if (!item->finding.packed[0] && item->failed_count)
+        item->finding = reason_make(REASON_FINDING_EXEC_FAILED, item->name);
     // Tasks can lack a row: all nodes are offline, or a rollout has not reached them.
     if (counted.count == item->ok_count && latest_run != &item->ok_count)
         ++*(clock_wall_ms() > item->expires_ms && latest_run != &item->running_count ? &item->unrun_count
@@ -157,10 +167,10 @@ void one_off_add_problems(struct one_off_work *work, struct control_status *stat
     status->findings = all->findings;
     for (size_t i = 0, count = 0; i < work->count && count < PRINTED_COUNT_MAX; i++) {
         const struct one_off_item *item = &work->items[i];
-        if (!item->finding)
+        if (!item->finding.packed[0])
             continue;
-        all->reasons[count] = reason_make(item->finding, item->name);
-        const char *text = all->reasons[count++].packed;
+        const char *text = item->finding.packed;
+        count++;
         all->texts[status->problem_count++] = text;
         all->findings[status->finding_count++] = (struct control_problem){CONTROL_OF_JOB, item->name, text};
     }

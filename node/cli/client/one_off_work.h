@@ -11,7 +11,7 @@ struct one_off_item {
     char name[NAME_JOB_SIZE];
     bool is_counted;
     bool is_batch;
-    enum reason_code finding;         // why it needs attention, or REASON_NONE; its one argument is `name`
+    struct reason finding;            // why it needs attention, or empty
     int64_t requested_ms, expires_ms; // wall times of the latest run request and of its expiry
     uint32_t ok_count, failed_count, unrun_count, running_count, waiting_count,
         paused_count; // tasks or nodes

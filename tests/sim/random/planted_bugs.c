@@ -552,12 +552,12 @@ struct permit_list __wrap_permits_list(struct permits *permits, const char *grou
 }
 
 WRAP(struct rollout, rollout_of, const struct attempt_table *known, const struct definition *definition,
-     const struct attempts_row *fanout);
+     const struct attempts_row *fanout, int64_t resumed_ms);
 
 struct rollout __wrap_rollout_of(const struct attempt_table *known, const struct definition *definition,
-                                 const struct attempts_row *fanout)
+                                 const struct attempts_row *fanout, int64_t resumed_ms)
 {
-    struct rollout rollout = __real_rollout_of(known, definition, fanout);
+    struct rollout rollout = __real_rollout_of(known, definition, fanout, resumed_ms);
     if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {
         rollout.tasks.ok_count += rollout.tasks.failed_count;
         rollout.tasks.failed_count = rollout.fresh_count = 0;

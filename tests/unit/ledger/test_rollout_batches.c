@@ -43,7 +43,7 @@ static void tasks_are_counted_by_status(void **state)
     struct attempt_table known = {0};
     for (uint8_t i = 0; i < COUNT_OF(ends); i++)
         attempt(&known, i, 1, ends[i], DUE_MS + 100 * i);
-    const struct rollout rollout = rollout_of(&known, &rolling, &known.items[0]);
+    const struct rollout rollout = rollout_of(&known, &rolling, &known.items[0], 0);
     assert_int_equal(rollout.tasks.open_count, 1);
     assert_int_equal(rollout.tasks.ok_count, 1);
     assert_int_equal(rollout.tasks.failed_count, 2);
@@ -62,11 +62,11 @@ static void task_that_failed_before_a_stop_is_repeated_once(void **state)
     attempt(&known, 0, 1, LEDGER_FAILED, 3000);
     assert_true(rollout_is_stopped(&known.items[0], 3010));
     assert_false(rollout_is_stopped(&known.items[0], 3011));
-    assert_true(rollout_must_repeat(&rolling, &known.items[0], &known.items[1]));
-    assert_int_equal(rollout_of(&known, &rolling, &known.items[0]).fresh_count, 0);
+    assert_true(rollout_must_repeat(&rolling, &known.items[0], &known.items[1], 0));
+    assert_int_equal(rollout_of(&known, &rolling, &known.items[0], 0).fresh_count, 0);
     attempt(&known, 1, 2, LEDGER_FAILED, 4000);
-    assert_false(rollout_must_repeat(&rolling, &known.items[0], &known.items[1]));
-    assert_int_equal(rollout_of(&known, &rolling, &known.items[0]).fresh_count, 1);
+    assert_false(rollout_must_repeat(&rolling, &known.items[0], &known.items[1], 0));
+    assert_int_equal(rollout_of(&known, &rolling, &known.items[0], 0).fresh_count, 1);
     attempts_deinit(&known);
 }
 
@@ -81,6 +81,9 @@ static void canaries_go_first_and_may_not_fail(void **state)
     assert_true(rollout_must_stop((struct rollout_counts){20, 1, 1}, &parts));
     assert_false(rollout_must_stop((struct rollout_counts){20, 2, 2}, &parts));
     assert_true(rollout_must_stop((struct rollout_counts){20, 2, 3}, &parts));
+    assert_true(rollout_can_spare((struct rollout_counts){20, 2, 1}, 1, &parts));
+    assert_false(rollout_can_spare((struct rollout_counts){20, 2, 1}, 2, &parts));
+    assert_false(rollout_can_spare((struct rollout_counts){20, 0, 0}, 1, &parts));
 }
 
 int main(void)

@@ -168,10 +168,10 @@ static void check_one_off_work(struct doctor_context *doctor)
     one_off_fetch(&doctor->client, &work);
     for (size_t i = 0; i < work.count; i++) {
         const struct one_off_item *item = &work.items[i];
-        if (!item->finding)
+        if (!item->finding.packed[0])
             continue;
         report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
-                   doctor_text(doctor, reason_make(item->finding, item->name).packed).text);
+                   doctor_text(doctor, item->finding.packed).text);
         report_command(&doctor->report, "katydid runs %s", name_short_job(item->name));
     }
     if (work.unchecked_count || !work.is_listed)

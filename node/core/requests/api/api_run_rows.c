@@ -170,7 +170,8 @@ static bool was_resumed(const struct api *api, const struct history_item *fanout
     const struct job *job = jobs_find(api->jobs, fanout->job);
     if (!job || job->spec.fanout_kind != SPREAD_ROLLING || fanout->skip != LEDGER_OPEN ||
         run->status == LEDGER_OK || !history_has_open_attempt(fanout) ||
-        (jobs_resumed_ms(job) <= run->ended_ms && reason_code(run->reason) != REASON_ROLLOUT_AWAITS_NODES))
+        (jobs_resumed_ms(job) <= run->ended_ms && reason_code(run->reason) != REASON_ROLLOUT_AWAITS_NODES &&
+         !reason_find(run->reason, REASON_ROLLOUT_NODE_DIED)))
         return false;
     for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
         if (task->run_count && task->runs[task->run_count - 1].claimed_ms > run->ended_ms)

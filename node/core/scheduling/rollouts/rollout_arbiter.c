@@ -16,7 +16,6 @@
 
 enum {
     GATHER_MS = 2000,        // time for the nodes to get ready, so that the first by name is the canary
-    ABSENT_MS = 30 * 1000,   // no rollout ends without a node that has been offline for less
     PATIENCE_MS = 15 * 1000, // a shorter delay is no problem
 };
 
@@ -76,7 +75,7 @@ static void count_node(struct tally *tally, const struct fleet *fleet, const str
         ++*(is_offline ? &tally->silent_count : &tally->open_count);
         *(is_offline ? &tally->silent : &tally->open) = node;
     } else if (is_offline) {
-        tally->waiting_count += fleet_silent_ms(fleet, &node->id) < ABSENT_MS;
+        tally->waiting_count += fleet_silent_ms(fleet, &node->id) < ROLLOUT_ABSENT_MS;
     } else if (phase == ROLLOUT_BLOCKED) {
         tally->blocked = node;
     } else if (phase != ROLLOUT_HOLDING) {
@@ -104,14 +103,12 @@ static struct tally count_nodes(const struct schedule *schedule, const struct jo
 
 // --- stages ---
 
-// Counts the silent nodes as failed, if the version has passed somewhere and the rollout would still go on.
+// Counts the silent nodes as failed, if the version has passed somewhere and the rollout can spare them.
 static void spare_silent_nodes(struct tally *tally)
 {
-    struct rollout_counts worst = tally->counts;
-    worst.failed_count += tally->silent_count;
-    if (!worst.ok_count || rollout_must_stop(worst, tally->stages))
+    if (!tally->counts.ok_count || !rollout_can_spare(tally->counts, tally->silent_count, tally->stages))
         return;
-    tally->counts = worst;
+    tally->counts.failed_count += tally->silent_count;
     tally->silent_count = 0;
 }
 

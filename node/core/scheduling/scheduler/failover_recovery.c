@@ -545,13 +545,11 @@ static bool is_retry_suspended(const struct schedule *schedule, const struct job
 }
 
 // Returns true while a rollout waits for a node that may have gone offline during the transfer of its files.
-// Only that node knows whether the command has started, and no other can run its task. An upgrade does not
-// wait, because it may be the cause.
+// Only that node knows whether the command has started, and no other can run its task.
 static bool awaits_reboot(const struct schedule *schedule, const struct job *job,
                           const struct attempts_row *due, const struct plan *plan)
 {
-    if (!plan->is_lost || job->spec.fanout_kind != SPREAD_ROLLING ||
-        jobs_definition(schedule->jobs, job)->is_upgrade)
+    if (!plan->is_lost || job->spec.fanout_kind != SPREAD_ROLLING)
         return false;
     const uint64_t limit_ms = (uint64_t)MIN_OF(transfer_window_ms(schedule, job, plan), (int64_t)REBOOT_MS);
     return fleet_is_offline(schedule->fleet, &plan->open->executor) &&

@@ -20,6 +20,7 @@
 #include "node/core/scheduling/scheduler/item_lists.h"
 #include "node/core/scheduling/scheduler/roll_call.h"
 #include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/scheduler/silent_nodes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
 #include "proto/reason/reason.h"
@@ -88,6 +89,7 @@ struct fanout {
     struct spread parts;
     bool has_items; // that version has `each`
     struct rollout rollout;
+    int64_t resumed_ms;     // see find_resumed_ms()
     struct task_item *rest; // owned
     size_t rest_count, rest_capacity;
     uint32_t count;      // total number of tasks
@@ -99,10 +101,17 @@ static const struct attempts_row *row_of(const struct fanout *fanout)
     return attempts_find(&fanout->job->attempts, &fanout->key);
 }
 
-static struct rollout_counts counts_of(const struct fanout *fanout, uint32_t doubtful_count)
+static struct rollout_counts counts_of(const struct fanout *fanout)
 {
     return (struct rollout_counts){fanout->count, fanout->rollout.tasks.ok_count,
-                                   fanout->rollout.fresh_count + doubtful_count};
+                                   fanout->rollout.fresh_count};
+}
+
+// Returns true if a rollout may go on without its lost and open tasks, and `more_count` further silent nodes.
+static bool can_spare(const struct fanout *fanout, uint32_t more_count)
+{
+    const uint32_t count = fanout->rollout.lost_count + fanout->rollout.tasks.open_count + more_count;
+    return !count || rollout_can_spare(counts_of(fanout), count, &fanout->parts);
 }
 
 static void add_if_new(struct fanout *fanout, struct task_item item)
@@ -112,8 +121,8 @@ static void add_if_new(struct fanout *fanout, struct task_item item)
     if (placement_is_done(fanout->schedule->jobs, &key, &key.target))
         return;
     const struct attempts_row *task = attempts_find(&fanout->job->attempts, &key);
-    if (task && !rollout_must_repeat(jobs_definition(fanout->schedule->jobs, fanout->job),
-                                     attempts_find(&fanout->job->attempts, &fanout->key), task))
+    if (task && !rollout_must_repeat(jobs_definition(fanout->schedule->jobs, fanout->job), row_of(fanout),
+                                     task, fanout->resumed_ms))
         return;
     item.attempt = task ? attempts_last_attempt(task) + 1 : 1;
     fanout->count += !task;
@@ -438,36 +447,26 @@ static struct reason find_stop_reason(const struct fanout *fanout)
     return (struct reason){0};
 }
 
-// Checks the nodes that have finished their task. An offline one counts as a failure, since the task may have
-// broken it. A node that may sleep counts only if it is a canary. Returns false if the rollout was stopped
-// for that, or must wait for a suspect node to answer.
+// Records that the rollout waits for a silent node, unless its last result says so.
+static void stop_for_node(struct fanout *fanout, const struct node_id *node)
+{
+    if (!rollout_is_stopped(row_of(fanout), fanout->resumed_ms) ||
+        fanout->rollout.claimed_ms > attempts_last_ended(row_of(fanout))->ended_ms)
+        stop_rollout(
+            fanout,
+            reason_make(REASON_ROLLOUT_NODE_DIED, fleet_node_name(fanout->schedule->fleet, node)).packed);
+}
+
+// Returns false if the rollout must wait for a node that has finished its task.
 static bool check_finished_nodes(struct fanout *fanout)
 {
-    const struct fleet *fleet = fanout->schedule->fleet;
-    const struct attempt_table *table = &fanout->job->attempts;
-    uint32_t silent_count = 0;
-    const struct attempts_row *run = row_of(fanout);
-    const int64_t canaries_ms = rollout_canaries_ms(table, run, fanout->parts.canary_count);
-    bool is_certain = true;
-    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &fanout->key, task));) {
-        const struct node_id *node = &task->key.target;
-        if (!rollout_is_watched(run, task) || fleet_is_expelled(fleet, node) ||
-            node_id_equal(node, &fanout->schedule->self->id))
-            continue;
-        if (fleet_may_sleep(fleet, node) && !rollout_is_canary(task, canaries_ms))
-            continue;
-        if (!fleet_is_offline(fleet, node)) {
-            is_certain &= fleet_state_of(fleet, node) == FLEET_ALIVE;
-            continue;
-        }
-
-        if (rollout_is_canary(task, canaries_ms) ||
-            rollout_must_stop(counts_of(fanout, ++silent_count), &fanout->parts)) {
-            stop_rollout(fanout, reason_make(REASON_ROLLOUT_NODE_DIED, fleet_node_name(fleet, node)).packed);
-            return false;
-        }
-    }
-    return is_certain;
+    const struct silent_nodes silent = silent_find_finished(fanout->schedule, fanout->job, row_of(fanout),
+                                                            fanout->parts.canary_count, fanout->resumed_ms);
+    if (!silent.has_canary && can_spare(fanout, silent.count))
+        return !silent.has_suspect;
+    if (!silent.is_recent)
+        stop_for_node(fanout, &silent.node);
+    return false;
 }
 
 // Gives a rollout whose remaining nodes are all offline an interim result, and claims the attempt under which
@@ -501,8 +500,14 @@ static void advance_rollout(struct fanout *fanout)
     const struct attempt *ended = attempts_last_ended(row_of(fanout));
     int64_t wall_ms = fanout->schedule->self->wall_ms;
     int64_t next_ms = rollout->ended_ms ? rollout->ended_ms + (int64_t)fanout->parts.wait_ms : 0;
-    if (rollout_must_stop(counts_of(fanout, 0), &fanout->parts)) {
+    if (rollout_is_stopped(row_of(fanout), fanout->resumed_ms) && !ended->awaits_silent)
+        return;
+    if (rollout_must_stop(counts_of(fanout), &fanout->parts)) {
         stop_rollout(fanout, "");
+        return;
+    }
+    if (!can_spare(fanout, 0)) {
+        stop_for_node(fanout, &rollout->lost);
         return;
     }
     if ((fanout->parts.wait_ms && wall_ms < next_ms) || (ended && wall_ms <= ended->ended_ms) ||
@@ -512,13 +517,13 @@ static void advance_rollout(struct fanout *fanout)
     if (rollout_awaits_nodes(row_of(fanout)) && is_in_blackout(fanout->job, wall_ms))
         return;
     if (!fanout->rest[0].is_offline)
-        claim_batch(fanout, rollout_batch_count(counts_of(fanout, 0), &fanout->parts));
+        claim_batch(fanout, rollout_batch_count(counts_of(fanout), &fanout->parts));
     else if (!ended || !ended->awaited_total || rollout->claimed_ms > ended->ended_ms)
         await_nodes(fanout);
 }
 
-// Returns true if the rollout has stopped, and no operator who may repeat its failed tasks has resumed it.
-static bool is_stopped(const struct fanout *fanout)
+// Returns the wall time at which an operator who may repeat failed tasks has last resumed the job, or 0.
+static int64_t find_resumed_ms(const struct fanout *fanout)
 {
     int64_t resumed_ms = 0;
     for (const struct table_record *record = NULL;
@@ -530,29 +535,7 @@ static bool is_stopped(const struct fanout *fanout)
                                   jobs_definition(fanout->schedule->jobs, fanout->job)))
             resumed_ms = MAX_OF(resumed_ms, stamp_wall_ms(record->stamp));
     }
-    return rollout_is_stopped(row_of(fanout), resumed_ms);
-}
-
-// Returns true if a rollout's open tasks are all on offline nodes. With files, such a task may stay open for
-// minutes, because its node can resume the transfer (failover_recovery.c).
-static bool awaits_only_reboots(const struct fanout *fanout, const struct definition *current)
-{
-    const struct attempt_table *table = &fanout->job->attempts;
-    if (!definition_has_files(current))
-        return false;
-    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &fanout->key, task));)
-        if (run_task_of_attempts(current, task).status == LEDGER_OPEN &&
-            !fleet_is_offline(fanout->schedule->fleet, &task->key.target))
-            return false;
-    return true;
-}
-
-// Returns true if a rollout would go on with an online node even if all its open tasks were lost.
-static bool can_spare_open_tasks(const struct fanout *fanout)
-{
-
-    return !fanout->rest[0].is_offline &&
-           !rollout_must_stop(counts_of(fanout, fanout->rollout.tasks.open_count), &fanout->parts);
+    return resumed_ms;
 }
 
 static void step_fanout(struct fanout *fanout, bool is_cancelled)
@@ -565,7 +548,8 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
         task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start ? deadline_ms(fanout) : 0);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, MIN_OF(fanout->rest_count, (size_t)fanout->free_count));
-    else if (fanout->rollout.tasks.open_count && !(has_more && can_spare_open_tasks(fanout)))
+    else if (fanout->rollout.tasks.open_count &&
+             !(has_more && !fanout->rest[0].is_offline && can_spare(fanout, 0)))
         return;
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
@@ -573,7 +557,7 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
         end_fanout(fanout, LEDGER_OK, "");
     else if (!has_more)
         end_fanout(fanout, status_of(fanout, LEDGER_MISSED), has_rest || !fanout->count ? why.packed : "");
-    else if (!is_stopped(fanout) && !fanout->job->suspension)
+    else if (!fanout->job->suspension)
         advance_rollout(fanout);
 }
 
@@ -637,7 +621,8 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     CLEANUP(run_version_deinit) struct run_version version = {0};
     struct fanout fanout = {.schedule = schedule, .job = job, .key = key};
     cancel_named_tasks(&fanout, (uint16_t)current->batch.count);
-    fanout.rollout = rollout_of(&job->attempts, current, row_of(&fanout));
+    fanout.resumed_ms = rollout_last_stop(row_of(&fanout)) ? find_resumed_ms(&fanout) : 0;
+    fanout.rollout = rollout_of(&job->attempts, current, row_of(&fanout), fanout.resumed_ms);
     choose_version(&fanout);
     if (run_version_init(&version, schedule->jobs, job, &key, 1) && version.definition->fanout.kind)
         fanout.version = version.definition;
@@ -651,7 +636,7 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     if (is_cancelled)
         cancel_tasks(&fanout);
     if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING &&
-        !awaits_only_reboots(&fanout, current))
+        !silent_hold_all_open(schedule, job, row_of(&fanout)))
         return;
     if (fanout.has_items && !fanout.parts.count && !is_cancelled && !count_items(&fanout))
         return;

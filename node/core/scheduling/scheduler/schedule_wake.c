@@ -77,7 +77,7 @@ static bool is_active_elsewhere(const struct schedule *schedule, const struct jo
     const struct attempt *open = attempts_open_attempt(due);
     if (attempts_find_fanout(due))
         return !rollout_is_idle(due, jobs_resumed_ms(job)) ||
-               rollout_of(&job->attempts, jobs_definition(schedule->jobs, job), due).tasks.open_count > 0;
+               rollout_of(&job->attempts, jobs_definition(schedule->jobs, job), due, 0).tasks.open_count > 0;
     if (!open || !job->ownership.epoch.number ||
         ledger_epoch_compare(&open->running, &job->ownership.epoch) != 0 ||
         jobs_is_task(job, &due->key.target))

@@ -128,6 +128,29 @@ static void death_of_a_finished_node_stops_the_rollout_until_it_is_resumed(void 
     }
 }
 
+// The canary falls silent during or after its task. In the last two rounds, the owner restarts meanwhile.
+static void silent_node_holds_the_rollout_until_it_reports_success(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        struct sim *sim = begin(4, (struct sim_job){.parts = CAREFUL, .prefer = "n4", .work = {"for=20000"}});
+        scenario_until(sim, i % 2 ? "2026-09-22 10:01:30" : "2026-09-22 10:01:05");
+        sim_node_sleep(sim->nodes[0]);
+        sim_run(sim, MINUTES(3));
+        if (i >= 2)
+            sim_node_kill_network(sim->nodes[3]);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "work"), 1);
+        assert_run(sim, LEDGER_FAILED, REASON_ROLLOUT_NODE_DIED);
+        sim_node_wake(sim->nodes[0]);
+        sim_run(sim, MINUTES(7));
+        for (size_t k = 0; k < 4; k++)
+            assert_int_equal(starts_on(sim, k), 1);
+        assert_run(sim, LEDGER_OK, REASON_TASKS_OK);
+        scenario_end(sim);
+    }
+}
+
 static void reboot_within_the_wait_does_not_stop_the_rollout(void **state)
 {
     (void)state;
@@ -332,6 +355,7 @@ int main(void)
         cmocka_unit_test(edit_during_the_canary_changes_no_later_task),
         cmocka_unit_test(resume_after_a_failed_canary_uses_the_fixed_command),
         cmocka_unit_test(death_of_a_finished_node_stops_the_rollout_until_it_is_resumed),
+        cmocka_unit_test(silent_node_holds_the_rollout_until_it_reports_success),
         cmocka_unit_test(reboot_within_the_wait_does_not_stop_the_rollout),
         cmocka_unit_test(node_that_returns_gets_the_version_that_the_others_ran),
         cmocka_unit_test(node_that_falls_asleep_just_before_its_batch_runs_its_task_later),
