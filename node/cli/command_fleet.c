@@ -82,7 +82,11 @@ static const struct command_option UPGRADE[] = {
      .is_repeatable = true},
     {"dry-run", NULL, .help = "list the nodes, but change nothing"},
     {"allow-downgrade", NULL, .help = "also install the binaries on nodes that run a newer version"},
-    {"within", "DUR", .help = "also upgrade offline nodes that return within this time; at most 7d"},
+    {"within", "DUR",
+     .help = "let the rollout itself wait this long for offline nodes, as --node needs; at most 7d"},
+    {"check", "COMMAND",
+     .help = "a shell command that must succeed under the new version, or the node goes back"},
+    {"check-within", "DUR", .help = "repeat the check for this long; at most 5m", .default_text = "30s"},
     {"canary", "N", .help = "upgrade this many nodes first", .default_text = "1"},
     {"rolling", "N|P%", .help = "then upgrade this many at a time", .default_text = "25%"},
     {"rolling-wait", "DUR", .help = "wait this long between batches"},
@@ -254,11 +258,12 @@ static const struct command COMMANDS[] = {
             "The binary that runs this command replaces the running agent. Options after `--` replace all "
             "of the agent's current options."),
     COMMAND("upgrade", commands_upgrade, "DIR", 1, 1, "roll new katydid binaries out to the fleet",
-            .example = "upgrade ./release --within 7d", COMMAND_OPTIONS(UPGRADE),
+            .example = "upgrade ./release --rolling 10%", COMMAND_OPTIONS(UPGRADE),
             .details = "DIR has the static binaries of a release, like katydid-arm64. Running jobs continue. "
                        "A node whose new version fails goes back by itself, and the rollout stops. Nodes "
                        "that were installed from a package, run 1.0 or have no binary in DIR are named and "
-                       "left alone. Needs an unrestricted key, and exits like `exec`."),
+                       "left alone. After a success, the job katydid-upgrade brings the version to nodes "
+                       "that return or join. Needs an unrestricted key, and exits like `exec`."),
     COMMAND("invite", commands_invite, "[ID]", 0, 1, "create a token that lets a new node join the fleet",
             .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE),
             .details = "ID is for --revoke: an id that `invite` or `invite --list` has printed, or - to read "

@@ -95,6 +95,9 @@ int job_view_open(struct client *client, const struct trust *trust, const char *
 int job_view_check_supported(const struct job_view *view)
 {
     const char *feature = view->row ? definition_find_unmet_need(&view->signed_.definition) : NULL;
+    if (view->row && view->signed_.definition.is_upgrade) // job files cannot express it
+        return print_failure("job %s belongs to `katydid upgrade`; run that command again to change it",
+                             name_short_job(view->job));
     if (!feature)
         return COMMAND_DONE;
     return print_failure(

@@ -162,6 +162,42 @@ class Upgrade(fleet_case.FleetCase):
         rows = wait_until(lambda: len(rows := [row for row in one.ended(None) if row["outcome"] != "missed"]) == 2 and rows, 120, "both end")
         self.assertEqual(([row["outcome"] for row in rows], version_of(worker)), (["ok", "ok"], versions[1]))
 
+    def test_a_later_node_gets_the_last_good_version(self):
+        one, job = self.fleet.first_node(), "katydid-upgrade"
+        good, newer = "7" + NEW[1:], shutil.copy(f"{self.release()}/{OWN}", self.fleet.path("newer"))
+        one.run("upgrade", self.release((NEW, good)), "--check", "true")
+        result = one.run("upgrade", self.release(), "--check", "echo bad$?; sleep 99", "--check-within", "1s", status=FAILED)
+        self.assertIn("bad0", result.stdout + result.stderr)
+        nodes = [one, self.fleet.join("late", one, "--worker"), self.fleet.join("ahead", one, "--worker", binary=newer)]
+        wait_until(lambda: len(one.ended(job)) == 3, 120, "each node has run the job")
+        self.assertEqual(([version_of(node) for node in nodes], len(one.ended(job, "ok"))), ([good, good, NEW], 3))
+        self.assertNotIn(job, one.run("export").stdout)
+        one.run("set", job, "--time-limit", "2h", status=FAILED)
+        one.run("rm", job)
+
+    def test_a_node_that_runs_the_binary_downloads_nothing(self):
+        one = self.fleet.first_node()
+        binary = f"{self.release()}/{OWN}"
+        worker = self.fleet.join("worker", one, "--worker", binary=binary).network_process()
+        self.await_fleet(one)
+
+        def written_bytes():
+            return int(re.search(r"wchar: (\d+)", Path(f"/proc/{worker}/io").read_text())[1])
+        before = written_bytes()
+        for count in (1, 2):  # the second replaces the job
+            one.run("upgrade", os.path.dirname(binary), "--not-node", "one", "--check", f"true {count}")
+            wait_until(lambda: len(one.ended("katydid-upgrade", "ok")) == count, 60, "the worker runs the job")
+        self.assertLess(written_bytes() - before, os.path.getsize(binary) / 4)
+
+    def test_a_fleet_of_1_1_is_checked_and_its_later_nodes_follow(self):
+        old, marks = released.binary("1.1.0"), Path(self.fleet.path("marks"))
+        one = self.fleet.first_node("one", old)
+        one.binary = fleet.BINARY
+        one.run("upgrade", self.release(), "--check", f"echo $KATYDID_NODE >> {marks}")
+        late = self.fleet.join("late", one, "--worker", binary=old)
+        wait_until(lambda: len(one.ended("katydid-upgrade", "ok")) == 2, 120, "both have run the job")
+        self.assertEqual((version_of(late), marks.read_text(), one.status()["problems"]), (NEW, "one\nlate\n", []))
+
     def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):
         one = self.fleet.first_node()
         command = self.begin_trial(one, one, MIGRATES)

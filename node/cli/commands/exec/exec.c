@@ -157,7 +157,8 @@ static int cancel_all(struct session *session, struct exec_report *report)
     RETURN_IF_ERROR(session_put(session));
     handle_signals(report->nodes, SIG_DFL);
     exec_nodes_is_interrupted = false;
-    report->awaits_offline = false;
+    report->awaits_offline = report->nodes->awaits_silent = false;
+    report->nodes->is_cancelled = true;
     if (!ferror(stdout))
         print_notice("cancelling; press Ctrl-C again to stop waiting");
     return COMMAND_DONE;
@@ -285,6 +286,25 @@ static int report_nothing(struct exec_report *report)
     return exec_report_finish(report);
 }
 
+// Follows the requested run to its end, and reports it.
+static int see_through(struct session *session, struct exec_report *report, struct attachments *attachments,
+                       const struct definition *definition, const struct exec_copy *copy)
+{
+    struct exec_nodes *nodes = report->nodes;
+    if (follow(session, report, attachments) != COMMAND_DONE)
+        return print_failure("the command may still be running; see `katydid logs %s`",
+                             name_short_job(nodes->job));
+    int status = close_run(session, report, definition->fanout.kind);
+    if (definition_has_files(definition)) // Ctrl-C ends the transfers below
+        handle_signals(nodes, SIG_DFL);
+    if (status == COMMAND_DONE && report->awaits_offline && exec_nodes_count(nodes, EXEC_OFFLINE))
+        (void)!attachments_replicate(attachments, &session->client); // the outcome is partial anyway
+    if (status == COMMAND_DONE && copy && copy->on_ended)
+        status = copy->on_ended(copy->context, session, nodes);
+    const int outcome = exec_report_finish(report);
+    return status == COMMAND_DONE ? outcome : status;
+}
+
 int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade,
              const struct exec_copy *copy)
 {
@@ -311,6 +331,8 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         definition.is_upgrade = true;
         definition.files.attached = upgrade->ref;
         origin.content = upgrade->attached;
+        nodes.awaits_silent = true;
+        report.becomes_wanted = !nodes.is_listed;
         nodes.excuse = upgrade->excuse;
         nodes.excuse_context = upgrade->context;
     }
@@ -341,18 +363,9 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     RETURN_IF_ERROR(attachments_upload(&attachments, &session, &definition, origin));
     handle_signals(&nodes, on_signal);
     RETURN_IF_ERROR(request_run(&session, &report, span.within_ms));
-    if (follow(&session, &report, &attachments) != COMMAND_DONE)
-        return print_failure("the command may still be running; see `katydid logs %s`",
-                             name_short_job(nodes.job));
-    int status = close_run(&session, &report, definition.fanout.kind);
-    if (definition_has_files(&definition)) // Ctrl-C ends the transfers below
-        handle_signals(&nodes, SIG_DFL);
-    if (status == COMMAND_DONE && report.awaits_offline && exec_nodes_count(&nodes, EXEC_OFFLINE))
-        (void)!attachments_replicate(&attachments, &session.client); // the outcome is partial anyway
-    if (status == COMMAND_DONE && copy && copy->on_ended)
-        status = copy->on_ended(copy->context, &session, &nodes);
-    const int outcome = exec_report_finish(&report);
-    return status == COMMAND_DONE ? outcome : status;
+    const int status = see_through(&session, &report, &attachments, &definition, copy);
+    const int kept = upgrade ? upgrade->on_ended(upgrade, &session, &definition, &nodes) : COMMAND_DONE;
+    return kept == COMMAND_FAILED || status == COMMAND_DONE ? kept : status;
 }
 
 void exec_add_option(struct command_line *line, const char *option, const char *text, struct arena *arena)

@@ -15,6 +15,9 @@ struct exec_upgrade { // what makes the command an upgrade
     struct bytes attached;
     struct content_ref ref; // of `attached`
     exec_excuse *excuse;
+    // Called when the command has ended, also after Ctrl-C or a lost connection. Returns a command_status.
+    int (*on_ended)(const struct exec_upgrade *upgrade, struct session *session, const struct definition *run,
+                    const struct exec_nodes *nodes);
     const void *context;
 };
 

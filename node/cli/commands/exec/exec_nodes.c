@@ -330,8 +330,10 @@ static int read_outcomes(struct exec_nodes *nodes)
     nodes->read_ms = clock_now_ms();
     read_members(nodes);
     for (size_t i = 0; i < nodes->count; i++)
-        is_awaited |= !nodes->items[i].excuse && !nodes->items[i].is_offline &&
-                      state_of(nodes, &nodes->items[i]) == EXEC_OPEN;
+        is_awaited |=
+            !nodes->items[i].excuse &&
+            (!nodes->items[i].is_offline || (nodes->awaits_silent && nodes->items[i].task.has_run)) &&
+            state_of(nodes, &nodes->items[i]) == EXEC_OPEN;
     nodes->has_ended |= !is_awaited;
     for (size_t i = 0; i < nodes->count; i++) {
         struct exec_node *node = &nodes->items[i];

@@ -62,6 +62,7 @@ struct exec_nodes {
     exec_excuse *excuse; // may be NULL
     const void *excuse_context;
     enum exec_style style;
+    bool awaits_silent; // a node that goes offline during its task is followed until the task is lost
     bool is_collecting; // output is read only at the end
     bool is_listed;     // the definition selects more nodes than these, so the run request must name them
     struct exec_node *items;  // owned, sorted by name
@@ -70,6 +71,7 @@ struct exec_nodes {
     size_t follower_count;
     uint64_t began_ms,
         read_ms;          // monotonic times of the run request, and of the last reading of its rows or 0
+    bool is_cancelled;    // by Ctrl-C
     bool has_ended;       // nothing more will happen on the online nodes
     struct reason reason; // of the run as a whole
     struct json_t *extra; // borrowed; more keys for the JSON result, or NULL

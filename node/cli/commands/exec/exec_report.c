@@ -78,6 +78,7 @@ static void add_explanation(const struct exec_report *report, struct exec_node *
         buffer_add_format(out, "(%s)\n",
                           node->task.has_run       ? "it had accepted the command; the outcome is unknown"
                           : report->awaits_offline ? "runs it on return"
+                          : report->becomes_wanted ? "runs it on return if the upgrade succeeds"
                                                    : "--within 7d runs it on return");
     } else if (node->excuse) {
         buffer_add_format(out, "%s\n", node->excuse);
@@ -297,8 +298,9 @@ void exec_report_selection(const struct exec_report *report)
             print_notice("%s would be left alone: %s", node->name, node->excuse);
             continue;
         }
-        const char *offline =
-            report->awaits_offline ? "  offline; would run it on return" : "  offline; would be left out";
+        const char *offline = report->awaits_offline || report->becomes_wanted
+                                  ? "  offline; would run it on return"
+                                  : "  offline; would be left out";
         RESULT_ADD(list,
                    json_pack("{s:o, s:b}", "node", document_text(node->name), "offline", node->is_offline),
                    print_line("%s%s", node->name, node->is_offline ? offline : ""));

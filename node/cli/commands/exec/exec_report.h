@@ -10,6 +10,7 @@
 struct exec_report {
     struct exec_nodes *nodes; // borrowed
     bool awaits_offline;      // offline nodes run the command when they return
+    bool becomes_wanted;      // after a success, offline nodes catch up anyway (fleet/upgrade_wanted.h)
     size_t name_width;        // of the first column, which only grows
 };
 

@@ -1,4 +1,5 @@
-// the `upgrade` command: a rolling `exec` of upgrade_step.h, with the binaries attached.
+// the `upgrade` command: a rolling `exec` of upgrade_step.h, with the binaries attached, and then
+// upgrade_wanted.h.
 #include <errno.h>
 #include <sodium.h>
 #include <string.h>
@@ -7,16 +8,24 @@
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/commands/fleet/upgrade_step.h"
 #include "node/cli/files/safe_path.h"
+#include "node/cli/commands/fleet/upgrade_wanted.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/upgrade/hot_upgrade.h"
+#include "proto/base/text.h"
+#include "proto/base/time_text.h"
 
-enum { HEAD_COUNT = 4, RELEASE_SIZE_MAX = 512 << 20 };
+enum { HEAD_COUNT = 4, RELEASE_SIZE_MAX = 512 << 20, CHECK_MS_MAX = HOT_UPGRADE_TRIAL_MS / 2 };
 
 struct release {
     const char *folder;
+    const char *check;    // or NULL
+    const char *sum_list; // for UPGRADE_STEP_SUMS
     struct arena arena;
     struct buffer sums, content;
     bool has_binary[FEATURES_PLATFORM_COUNT];
@@ -58,6 +67,11 @@ static int add_binary(struct release *release, enum features_platform platform)
         !memmem(release->sums.data, release->sums.size, print_hex(sum, sizeof sum).text, 2 * sizeof sum))
         return print_failure("%s/%s does not match SHA256SUMS; download it again", release->folder, name);
     RETURN_IF_ERROR(upgrade_step_check_binary(name, bytes_of(content->data + offset, size)));
+    if (release->check &&
+        !memmem(content->data + offset, size, UPGRADE_STEP_CHECK, strlen(UPGRADE_STEP_CHECK)))
+        return print_failure("%s is too old to run a check; leave out --check", name);
+    release->sum_list =
+        arena_text_format(&release->arena, "%s%s,", release->sum_list, print_hex(sum, sizeof sum).text);
     release->has_binary[platform] = true;
     release->words[release->word_count++] = name;
     release->words[release->word_count++] = arena_text_format(&release->arena, "%zu", offset);
@@ -81,6 +95,37 @@ static const char *excuse(const void *context, const struct control_member *memb
                : "its version is too old; run `katydid service install` there with the new binary";
 }
 
+static void add_variable(struct command_line *exec, const char *name, const char *value, struct arena *arena)
+{
+    exec_add_option(exec, "--env", arena_text_format(arena, "%s=%s", name, value), arena);
+}
+
+// Gives the step its variables. They replace the options of the check, which would make it the job's own.
+static int add_variables(struct command_line *exec, struct release *release)
+{
+    const struct command_line line = *exec;
+    struct arena *arena = &release->arena;
+    uint64_t check_ms = DEFINITION_CHECK_MS_DEFAULT;
+    char now[INSTANT_TEXT_SIZE];
+    RETURN_IF_ERROR(option_duration(&line, "check-within", &check_ms));
+    if (command_line_has(&line, "check-within") &&
+        (!release->check || check_ms < 1000 || check_ms > CHECK_MS_MAX))
+        return print_usage("--check-within needs --check, and must be between 1s and 5m");
+    exec->values = NULL;
+    exec->value_count = 0;
+    for (const struct command_value *value = line.values; value < line.values + line.value_count; value++)
+        if (!text_starts_with(value->option->name, "check"))
+            exec->values = job_file_extend(arena, exec->values, &exec->value_count, value, sizeof *value);
+    instant_print(clock_wall_ms(), now);
+    add_variable(exec, UPGRADE_STEP_TIME, now, arena);
+    add_variable(exec, UPGRADE_STEP_SUMS, release->sum_list, arena);
+    if (release->check) {
+        add_variable(exec, UPGRADE_STEP_CHECK, release->check, arena);
+        add_variable(exec, UPGRADE_STEP_CHECK_MS, print_format("%u", (unsigned)check_ms).text, arena);
+    }
+    return COMMAND_DONE;
+}
+
 int commands_upgrade(const struct command_line *line)
 {
     // The runner replaces the user with the agent's own.
@@ -88,6 +133,8 @@ int commands_upgrade(const struct command_line *line)
         {"--canary", "1"}, {"--rolling", "25%"}, {"--user", "root"}, {"--workers", ""}, {"--no-stdin", ""}};
     CLEANUP(release_deinit)
     struct release release = {.folder = command_line_argument(line, 0),
+                              .check = command_line_find(line, "check"),
+                              .sum_list = "",
                               .arena.ceiling = SIZE_MAX,
                               .words = {SPAWN_OWN_PROGRAM, HOT_UPGRADE_STEP},
                               .word_count = HEAD_COUNT};
@@ -98,7 +145,8 @@ int commands_upgrade(const struct command_line *line)
         return print_failure("%s is not a folder with binaries named like katydid-amd64 or katydid-arm64",
                              release.folder);
     const struct bytes content = buffer_view(&release.content);
-    const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, &release};
+    const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, upgrade_wanted_update,
+                                         &release};
     const struct print_text hash = print_hex(&upgrade.ref.hash, HASH_SIZE),
                             size = print_format("%zu", content.size);
     release.words[2] = hash.text;
@@ -107,6 +155,7 @@ int commands_upgrade(const struct command_line *line)
         release.words[release.word_count++] = UPGRADE_STEP_DOWNGRADE;
 
     struct command_line exec = *line;
+    RETURN_IF_ERROR(add_variables(&exec, &release));
     exec.rest = release.words;
     exec.rest_count = release.word_count;
     for (size_t i = 0; i < COUNT_OF(DEFAULTS); i++)

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,8 +26,10 @@
 #include "node/os/file.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "proto/base/version.h"
+#include "proto/record/transient_job.h"
 
-#define LOCK      "upgrade.lock" // in DIR/bin; has the time of the latest request that has succeeded
+#define LOCK      "upgrade.lock" // in DIR/bin; unless it is empty, 1.1 ignores the wanted version
+#define LATEST    "upgrade.time" // likewise; the time of the latest command that has succeeded
 #define REHEARSAL "KATYDID_REHEARSAL"
 #define UNCHANGED "; the agent keeps its version"
 
@@ -35,6 +38,7 @@ enum {
     HEALTHY_MS = 10 * 1000, // for which the new agent must work
     CONTACT_MS = 2 * 60000, // within which it must reach another node
     RETRY_S = 5,
+    CHECK_POLL_MS = 50,
 };
 
 struct step {
@@ -47,7 +51,14 @@ struct step {
     char old_version[32], version[32];  // of the agent, and of the new program
     bool migrates;                      // its database version is newer
     bool allows_downgrade;
+    bool is_wanted; // the step runs for upgrade_wanted.h, and not for an operator who waits
 };
+
+static const char *variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value ? value : "";
+}
 
 const char *upgrade_step_binary(enum features_platform platform)
 {
@@ -73,6 +84,24 @@ int upgrade_step_check_binary(const char *name, struct bytes binary)
         "%s is not a katydid program of version 1.1 or later; use a static binary of a release", name);
 }
 
+// --- the order of upgrades ---
+
+static bool has_later_upgrade(const struct step *step, char ret_latest[INSTANT_TEXT_SIZE])
+{
+    return request_order_is_later(file_read_text(step->folder, LATEST, 0, ret_latest, INSTANT_TEXT_SIZE));
+}
+
+static void note_upgrade(const struct step *step)
+{
+    struct file_update update = {.directory = step->folder, .path = LATEST, .is_sole_writer = true};
+    const int error =
+        file_update_write(&update, bytes_of_text(request_order_own()), 0600, (uid_t)-1, (gid_t)-1);
+    if (error)
+        print_notice("cannot write " PROGRAM_FOLDER "/" LATEST
+                     ", so an earlier upgrade that still waits may follow: %s",
+                     strerror(-error));
+}
+
 // --- in the new program ---
 
 bool upgrade_step_answer_rehearsal(void)
@@ -89,6 +118,34 @@ static bool has_contact(const struct control_status *status)
     return status->members_alive > 1 && !status->isolated;
 }
 
+// Returns true if the command succeeds by the monotonic time `until_ms`. The end of the job kills what is
+// left of it.
+static bool run_check(const char *command, uint64_t until_ms)
+{
+    int status = -1;
+    const pid_t pid = fork();
+    if (!pid) {
+        dup2(STDERR_FILENO, STDOUT_FILENO); // instead of the connection to the runner
+        unsetenv(REHEARSAL);
+        execl("/bin/sh", "sh", "-c", command, NULL);
+        _exit(print_failure("cannot execute /bin/sh: %s", strerror(errno)));
+    }
+    while (pid > 0 && waitpid(pid, &status, WNOHANG) == 0 && clock_now_ms() < until_ms)
+        poll(NULL, 0, CHECK_POLL_MS);
+    return status == 0;
+}
+
+// Repeats the operator's check, if there is one, until it succeeds or its time is up.
+static bool passes_check(void)
+{
+    const char *command = variable(UPGRADE_STEP_CHECK);
+    const uint64_t until_ms = clock_now_ms() + strtoull(variable(UPGRADE_STEP_CHECK_MS), NULL, 10);
+    for (; command[0] && !run_check(command, until_ms); sleep(RETRY_S))
+        if (clock_now_ms() + RETRY_S * 1000 >= until_ms)
+            return false;
+    return true;
+}
+
 // Watches the agent on trial, and returns the message for its runner.
 static const char *check_health(struct client *client, bool needs_contact)
 {
@@ -96,11 +153,25 @@ static const char *check_health(struct client *client, bool needs_contact)
     for (uint64_t began_ms = 0; client_query_self(client, &reply) == COMMAND_DONE; sleep(1)) {
         began_ms = began_ms ? began_ms : clock_now_ms();
         if (clock_now_ms() >= began_ms + HEALTHY_MS && (!needs_contact || has_contact(&reply.is.status)))
-            return HOT_UPGRADE_HEALTHY;
+            return passes_check() ? HOT_UPGRADE_HEALTHY : "the check did not succeed in time";
         if (clock_now_ms() >= began_ms + CONTACT_MS)
             return "it reaches no other node";
     }
     return "it does not answer `katydid status`";
+}
+
+// Sends the verdict to the runner. It keeps the order too, because the step of 1.1 knows no time for the
+// wanted version.
+static int judge_trial(struct step *step, bool needs_contact)
+{
+    char latest[INSTANT_TEXT_SIZE];
+    step->folder = program_open_folder(step->client.directory);
+    const char *health = has_later_upgrade(step, latest) ? "the node has a later upgrade"
+                                                         : check_health(&step->client, needs_contact);
+    if (strcmp(health, HOT_UPGRADE_HEALTHY) == 0)
+        note_upgrade(step);
+    hot_upgrade_send(STDOUT_FILENO, &health, 1);
+    return COMMAND_DONE;
 }
 
 // --- in the old program ---
@@ -109,6 +180,19 @@ static bool add_bytes(void *binary, struct bytes data)
 {
     buffer_add(binary, data.data, data.size);
     return true;
+}
+
+// Takes the binary from this program, if that is one of the release.
+static bool load_own(struct step *step, size_t size)
+{
+    uint8_t sum[crypto_hash_sha256_BYTES];
+    if (file_load("/proc/self/exe", size, &step->binary) == 0 && step->binary.size == size) {
+        crypto_hash_sha256(sum, step->binary.data, size);
+        if (strstr(variable(UPGRADE_STEP_SUMS), print_hex(sum, sizeof sum).text))
+            return true;
+    }
+    step->binary.size = 0;
+    return false;
 }
 
 // Resumes after each interruption, until the job's time limit.
@@ -149,7 +233,7 @@ static int lock_folder(struct step *step)
     (void)mkdir(folder, 0755);
     step->folder = program_open_folder(step->client.directory);
     if (step->folder >= 0)
-        step->lock = openat(step->folder, LOCK, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        step->lock = openat(step->folder, LOCK, O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (step->lock < 0 || flock(step->lock, LOCK_EX) != 0)
         return print_failure("%s: %s" UNCHANGED, folder, strerror(errno));
     step->program = print_new("%s/" PROGRAM_TRIAL, folder);
@@ -187,6 +271,11 @@ static const char *receive(struct step *step)
                : "";
 }
 
+static bool is_refused_downgrade(const struct step *step)
+{
+    return version_rank(step->version) < version_rank(step->old_version) && !step->allows_downgrade;
+}
+
 // Runs the new program with the agent's command line, up to the point from which a trial can go back.
 static int rehearse(struct step *step)
 {
@@ -205,13 +294,16 @@ static int rehearse(struct step *step)
     if (status || sscanf(answer, "ready %9d %9d %9d %31s", &oldest, &newest, &store, step->version) != 4)
         return print_failure("the new program does not start: it exits with %d" UNCHANGED,
                              WEXITSTATUS(status));
+    if (step->is_wanted && is_refused_downgrade(step))
+        return print_status(COMMAND_DONE, "left alone: its %s is newer than %s", step->old_version,
+                            step->version);
     if (oldest > UPGRADE_STATE_FORMAT_MAX || newest < UPGRADE_STATE_FORMAT_MAX || store < old_store)
         return print_failure("%s cannot take over this node's database or running jobs" UNCHANGED,
                              step->version);
     if (version_rank(step->version) < version_rank(step->trust.log.min_version))
         return print_failure("%s is older than the fleet's minimum, %s; see `katydid min-version`" UNCHANGED,
                              step->version, step->trust.log.min_version);
-    if (version_rank(step->version) < version_rank(step->old_version) && !step->allows_downgrade)
+    if (is_refused_downgrade(step))
         return print_failure("%s is older than this node's %s; add --allow-downgrade to install it anyway",
                              step->version, step->old_version);
     step->migrates = store > old_store;
@@ -260,26 +352,23 @@ static int switch_program(struct step *step)
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(write_binary(step));
-    if (rehearse(step) == COMMAND_DONE)
+    const int status = rehearse(step);
+    if (status == COMMAND_DONE && !is_refused_downgrade(step))
         return run_trial(step, has_contact(&before.is.status));
     unlink(step->program);
-    return COMMAND_FAILED;
+    return status;
 }
 
 static int upgrade(struct step *step)
 {
     char latest[INSTANT_TEXT_SIZE];
-    const char *own = request_order_own();
     RETURN_IF_ERROR(lock_folder(step));
-    if (request_order_is_later(file_read_text(step->folder, LOCK, 0, latest, sizeof latest))) {
+    if (has_later_upgrade(step, latest)) {
         print_line("left alone: it has the later upgrade of %s", latest);
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(switch_program(step));
-    if (file_write(step->lock, bytes_of_text(own)) != 0 || fsync(step->lock) != 0)
-        print_notice("cannot write " PROGRAM_FOLDER "/" LOCK
-                     ", so an earlier upgrade that still waits may follow: %s",
-                     strerror(errno));
+    note_upgrade(step);
     return COMMAND_DONE;
 }
 
@@ -301,16 +390,16 @@ int upgrade_step_main(int argc, char **argv)
     const enum features_platform platform = program_platform();
     RETURN_IF_ERROR(client_open(&(struct command_line){0}, &step.client));
     step.client.no_timeout = true;
-    if (argc == 1) { // started by run_trial()
-        const char *health = check_health(&step.client, strcmp(argv[0], "connected") == 0);
-        hot_upgrade_send(STDOUT_FILENO, &health, 1);
-        return COMMAND_DONE;
-    }
+    request_order_set_own(getenv(UPGRADE_STEP_TIME));
+    if (argc == 1) // started by run_trial()
+        return judge_trial(&step, strcmp(argv[0], "connected") == 0);
     for (int i = 2; i + 2 < argc; i += 3)
         if (strcmp(argv[i], upgrade_step_binary(platform)) == 0) {
-            RETURN_IF_ERROR(download(&step, argv, argv + i + 1));
+            if (!load_own(&step, strtoul(argv[i + 2], NULL, 10)))
+                RETURN_IF_ERROR(download(&step, argv, argv + i + 1));
             RETURN_IF_ERROR(upgrade_step_check_binary(argv[i], buffer_view(&step.binary)));
             step.allows_downgrade = strcmp(argv[argc - 1], UPGRADE_STEP_DOWNGRADE) == 0;
+            step.is_wanted = !transient_is_job(variable("KATYDID_JOB"));
             return upgrade(&step);
         }
     print_line("left alone: %s", upgrade_step_excuse(platform));

@@ -12,6 +12,12 @@
 #include "proto/record/features.h"
 
 #define UPGRADE_STEP_DOWNGRADE "allow-downgrade"
+// Variables of the step. That of 1.1 ignores them, but passes them on to the new program, which runs the
+// check.
+#define UPGRADE_STEP_SUMS     "UPGRADE_SHA256" // of each binary, in hex
+#define UPGRADE_STEP_TIME     "UPGRADE_TIME"   // of the operator's command (files/request_order.h)
+#define UPGRADE_STEP_CHECK    "UPGRADE_CHECK"
+#define UPGRADE_STEP_CHECK_MS "UPGRADE_CHECK_MS"
 
 // Fails with a message about `name` unless `binary` looks like a katydid program that can take over an agent.
 // This catches a wrong file before it is executed; it does not show who built the program.

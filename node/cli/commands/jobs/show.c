@@ -238,6 +238,10 @@ static int add_job(void *context, const struct job_view *view)
     const struct exporting *exporting = context;
     if (!view->row)
         return job_selection_refuse(view->job);
+    if (view->signed_.definition.is_upgrade) {
+        print_notice("%s is left out: it belongs to `katydid upgrade`", name_short_job(view->job));
+        return COMMAND_DONE;
+    }
     if (job_view_check_supported(view) != COMMAND_DONE ||
         check_readable(&exporting->session->trust, view) != COMMAND_DONE) {
         job_view_skip(&exporting->session->client, view->job);

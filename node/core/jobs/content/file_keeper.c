@@ -106,6 +106,12 @@ static bool has_ended(const struct jobs *jobs, const struct job *job, const stru
     return files->task_count >= count || has_expired;
 }
 
+// Returns true if this node runs the job with all its files. An upgrade downloads only this node's binary.
+static bool needs_whole(struct jobs *jobs, const struct job *job)
+{
+    return jobs_runs_on(jobs, job, &jobs->self->id) && !jobs_definition(jobs, job)->is_upgrade;
+}
+
 static enum need need_of_transient(struct jobs *jobs, const struct job *job, const struct effect_files *files)
 {
     const struct self *self = jobs->self;
@@ -114,13 +120,11 @@ static enum need need_of_transient(struct jobs *jobs, const struct job *job, con
     const bool is_open = row ? !has_ended(jobs, job, &row->body, files) : job->has_open_fanout;
     if (is_open && (copy_is_direct(jobs, job) ? files->is_complete[CURRENT] : owner_is_replica(jobs, job)))
         return NEED_PIN;
-    if (jobs_definition(jobs, job)->is_upgrade) // its command downloads only this node's binary
-        return NEED_NONE;
     const bool is_target = row && (!row->body.target_count ||
                                    node_id_is_among(&self->id, row->body.targets, row->body.target_count));
     const bool expects_work =
         job->backlog || job->pending.count || (is_new && is_open && job->spec.fanout_kind);
-    return is_target && expects_work && jobs_runs_on(jobs, job, &self->id) ? NEED_CACHE : NEED_NONE;
+    return is_target && expects_work && needs_whole(jobs, job) ? NEED_CACHE : NEED_NONE;
 }
 
 static enum need need_of(struct jobs *jobs, const struct job *job, const struct kept_job *kept, size_t which,
@@ -131,7 +135,7 @@ static enum need need_of(struct jobs *jobs, const struct job *job, const struct 
         return NEED_NONE;
     if (transient_is_job(job->name))
         return need_of_transient(jobs, job, files);
-    if (jobs_runs_on(jobs, job, &jobs->self->id) || owner_is_replica(jobs, job))
+    if (needs_whole(jobs, job) || owner_is_replica(jobs, job))
         return NEED_PIN;
     return files->is_complete[which] && !kept->attached[which].is_handed_over &&
                    !fleet_is_worker(jobs->fleet, &jobs->self->id)

@@ -1,0 +1,81 @@
+#include "node/cli/commands/fleet/upgrade_wanted.h"
+
+#include <string.h>
+
+#include "node/cli/client/session.h"
+#include "node/cli/commands/fleet/upgrade_step.h"
+#include "node/cli/files/attachments.h"
+#include "node/cli/files/request_order.h"
+#include "node/cli/output/print.h"
+#include "node/ledger/rollout_batches.h"
+
+#define JOB      "katydid-upgrade"
+#define NOT_KEPT "this is not the wanted version for nodes that join later: "
+
+static bool has_succeeded(const struct definition *run, const struct exec_nodes *nodes)
+{
+    const struct rollout_counts counts = {(uint32_t)(nodes->count - exec_nodes_count(nodes, EXEC_LEFT_ALONE)),
+                                          (uint32_t)exec_nodes_count(nodes, EXEC_OK),
+                                          (uint32_t)exec_nodes_count(nodes, EXEC_FAILED)};
+    uint32_t absent_count = 0, silent_count = 0;
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
+        if (node->state == EXEC_OFFLINE)
+            ++*(node->task.has_run ? &silent_count : &absent_count);
+    if (!counts.ok_count || nodes->is_cancelled || reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
+        return false;
+    return counts.ok_count + counts.failed_count + silent_count + absent_count == counts.count &&
+           rollout_can_spare(counts, silent_count, &run->fanout);
+}
+
+static const char *time_of(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->environment_count; i++)
+        if (strcmp(definition->environment[i].key, UPGRADE_STEP_TIME) == 0)
+            return definition->environment[i].value;
+    return "";
+}
+
+// Signs and stores the next version of the job in session->view.
+static int put_job(struct session *session, struct definition job, struct bytes binaries)
+{
+    static const struct definition_trigger ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+    CLEANUP(attachments_deinit) struct attachments attachments = {0};
+    struct job_change_base base;
+    memcpy(job.name, JOB, sizeof JOB);
+    job.triggers = &ENSURE;
+    job.trigger_count = 1;
+    job.fanout = (struct spread){0};
+    job.spread = DEFINITION_SPREAD_ALL;
+    job.on_lost = DEFINITION_ON_LOST_RERUN;
+    if (session->view.row) {
+        job_view_base(&session->trust, &session->view, &base);
+        job_change_set_next(&job, &base, sign_stamp(&session->signer));
+    } else {
+        job_change_set_first(&job, session->view.dead_incarnation + 1, sign_stamp(&session->signer));
+    }
+    RETURN_IF_ERROR(sign_definition(&session->signer, &job, GATE_TYPED, session_add(session), NULL));
+    RETURN_IF_ERROR(attachments_upload(&attachments, session, &job,
+                                       (struct attachments_origin){.prefix = "", .content = binaries}));
+    RETURN_IF_ERROR(session_put(session));
+    print_notice("nodes that return or join get this version too; see `katydid show " JOB
+                 "`, or end that with `katydid rm " JOB "`");
+    return attachments_replicate(&attachments, &session->client);
+}
+
+int upgrade_wanted_update(const struct exec_upgrade *upgrade, struct session *session,
+                          const struct definition *run, const struct exec_nodes *nodes)
+{
+    if (nodes->is_listed || run->selector_count) // only a transient job can have such selectors
+        return print_status(COMMAND_DONE, NOT_KEPT "that needs an upgrade without --node, patterns and !=");
+    if (!has_succeeded(run, nodes))
+        return print_status(COMMAND_DONE,
+                            NOT_KEPT "the upgrade has not succeeded; if it still does, repeat the command");
+    RETURN_IF_ERROR(session_find_job(session, "main/" JOB));
+    const struct definition *present = session->view.row ? &session->view.signed_.definition : run;
+    if (!present->is_upgrade)
+        return print_failure(NOT_KEPT "another job is named " JOB "; remove it, and repeat the command");
+    request_order_set_own(time_of(run));
+    if (request_order_is_later(time_of(present)))
+        return print_status(COMMAND_DONE, NOT_KEPT "a later upgrade has succeeded meanwhile");
+    return put_job(session, *run, upgrade->attached);
+}
