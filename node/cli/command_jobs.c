@@ -25,7 +25,18 @@
             .help = "go ahead even if a chain run that is under way then cannot clean up properly"           \
     }
 
+#define WAIT_HELP                                                                                            \
+    "wait for the rollout of a service or of a job with `ensure`; exit with 1 unless it succeeds"
+// With a value, `--wait` is the job option for several upstream jobs.
+#define WAIT_ROLLOUT                                                                                         \
+    {                                                                                                        \
+        "wait-rollout", NULL, .help = WAIT_HELP "; short: --wait"                                            \
+    }
+
+static const struct command_option ADD[] = {WAIT_ROLLOUT};
+
 static const struct command_option APPLY[] = {
+    {"wait", NULL, .help = WAIT_HELP},
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"exit-code", NULL, .help = "with --dry-run: exit with 6 if anything would change"},
     FORCE,
@@ -54,6 +65,7 @@ static const struct command_option HISTORY[] = {
 };
 
 static const struct command_option REVERT[] = {
+    {"wait", NULL, .help = WAIT_HELP},
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"print", NULL, .help = "only print that version as a job file"},
     FORCE,
@@ -196,6 +208,8 @@ static const struct command_option *cp_option(size_t index)
 }
 
 static const struct command_option SET[] = {
+    WAIT_ROLLOUT,
+    {"again", NULL, .help = "roll the job out again although it is the same, as after a rejection"},
     OF_TASK,
     FORCE,
     {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
@@ -254,7 +268,8 @@ static const struct command_option HOOK[] = {
 static const struct command COMMANDS[] = {
     COMMAND("add", commands_add, "NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1, "create a job",
             .example = "add backup --daily 02:30 --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
-            .takes_rest = true, .more_options = job_keys_option, .common_options = COMMON_JOB_OPTIONS,
+            .takes_rest = true, COMMAND_OPTIONS(ADD), .more_options = job_keys_option,
+            .common_options = COMMON_JOB_OPTIONS,
             .details = "Without a trigger, only `katydid run` starts the job. DUR is a duration like 90s, 5m "
                        "or 2h30m. See also `katydid help triggers` and `katydid help dependencies`."),
     COMMAND(
@@ -314,7 +329,8 @@ static const struct command COMMANDS[] = {
             "go back to an earlier version of a job, also after `rm`", .example = "revert backup",
             COMMAND_OPTIONS(REVERT),
             .details =
-                "Without VERSION, undoes the last edit or the deletion. VERSION is a number or a record from "
+                "Without VERSION, undoes the last edit or the deletion; after a rejected rollout, takes the "
+                "last good version. VERSION is a number or a record from "
                 "`katydid history JOB --diff`. The result is a new version, signed with your key."),
     COMMAND("run", commands_run, "JOB [OPTION]... [-- ARG...]", 1, 1, "start a manual run of a job",
             .example = "run backup --wait", .takes_rest = true, COMMAND_OPTIONS(RUN),

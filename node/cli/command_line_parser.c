@@ -7,9 +7,10 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/base.h"
+#include "proto/base/name_validation.h"
 
 enum {
-    OPTION_COUNT_MAX = 128,
+    OPTION_COUNT_MAX = 160,
 };
 
 struct words { // a cursor over argv
@@ -82,11 +83,22 @@ static void add_argument(struct command_line *line, const char *text)
     line->arguments[line->argument_count++] = text;
 }
 
+// Finds the option at the cursor. In `add` and `set`, `--wait any|all` is a job option, and a bare `--wait`
+// is short for --wait-rollout.
+static const struct command_option *find_option(const struct words *words, const struct command *command)
+{
+    const char *word = words->items[words->at];
+    const char *next = words->at + 1 < words->count ? words->items[words->at + 1] : "";
+    const bool is_bare = strcmp(word, "--wait") == 0 && !name_is_listed(next, "any,all");
+    const struct command_option *flag = is_bare ? command_find_option(command, "--wait-rollout") : NULL;
+    return flag ? flag : command_find_option(command, word);
+}
+
 // Parses one option. Its value is the text after `=`, or else the next word, even if that starts with a dash.
 static int parse_option(struct words *words, struct command_line *line)
 {
+    const struct command_option *option = find_option(words, line->command);
     const char *word = words->items[words->at++], *equals = strchr(word, '=');
-    const struct command_option *option = command_find_option(line->command, word);
     if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
         line->wants_help = true;
         return 0;

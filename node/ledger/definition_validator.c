@@ -59,14 +59,19 @@ static const char *check_ensure(const struct definition *definition)
             return "a job with `ensure` cannot have another trigger";
     if (definition_is_ensured(definition) &&
         (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ALL))
-        return "with `ensure` each node runs the job by itself, so `rolling`, `shards` and `spread` do not "
-               "apply; to go in stages, widen `where`";
+        return "with `ensure` each node runs the job by itself, so `shards` and `spread` do not apply";
+    if (definition->rolls_back && !definition_is_ensured(definition))
+        return "`rollback` requires `ensure`; a service always goes back to its last good version";
     return NULL;
 }
 
 static const char *check_fanout(const struct definition *definition)
 {
     const enum spread_kind kind = definition->fanout.kind;
+    const bool has_releases = definition_is_service(definition) || definition_is_ensured(definition);
+    if (definition->stages.kind && (definition->stages.kind != SPREAD_ROLLING || !has_releases ||
+                                    definition->spread != DEFINITION_SPREAD_ALL))
+        return "only a service on all nodes or a job with `ensure` gets its versions in stages";
     if (!kind)
         return NULL;
     if (definition_has_each(definition) && definition->guarantee == DEFINITION_AT_MOST_ONCE)
@@ -81,7 +86,7 @@ static const char *check_fanout(const struct definition *definition)
         return "`zone: local` gives each node its own due times, but a sharded, multi-node or rolling run "
                "needs the same times on all nodes; name a zone";
     if (definition_find_stream(definition) || definition_is_service(definition))
-        return "a job with `stream` or `restart` cannot be sharded, multi-node or rolling; use `spread: all`";
+        return "a job with `stream` or `restart` cannot split its runs into tasks; use `spread: all`";
     return NULL;
 }
 

@@ -230,6 +230,37 @@
     FIELD(5, INSTANT, last_error_ms, "last_error_at") \
     FIELD(6, TEXT_OR_NULL, last_error, "last_error")
 
+// The nodes of a rollout that are in the same state.
+#define CONTROL_ROLLOUT_GROUP_FIELDS(FIELD)\
+    FIELD(1, U64, version, "version") /* of the job, as last started there; 0 for none, or if unknown */\
+    FIELD(2, ENUM, phase, "phase", rollout_phase, ROLLOUT_COMMITTED)\
+    FIELD(3, BOOL, is_offline, "offline")\
+    FIELD(4, U32, count, "count")
+
+#define CONTROL_ROLLOUT_NODE_FIELDS(FIELD)\
+    FIELD(1, SHORT_TEXT, name, "node", LIMIT_NAME_SIZE_MAX)\
+    FIELD(2, U64, version, "version")\
+    FIELD(3, ENUM, phase, "phase", rollout_phase, ROLLOUT_COMMITTED)\
+    FIELD(4, BOOL, is_offline, "offline")\
+    FIELD(5, REASON, reason, "reason") /* why the node waits or has failed */\
+    FIELD(6, ID, run, NULL, run_id) /* of its latest trial, or zero */
+
+// The rollout of the current release of a service or of a job with `ensure`.
+#define CONTROL_ROLLOUT_FIELDS(FIELD)\
+    FIELD(1, ENUM, state, "state", control_rollout_state, CONTROL_ROLLOUT_REJECTED)\
+    FIELD(2, BOOL, is_proven, NULL) /* the release has succeeded, perhaps with earlier secrets */\
+    FIELD(3, BOOL, is_own_only, "own_only") /* a worker knows the state of no other node */\
+    FIELD(4, U64, fallback_version, NULL) /* 0 unless the fallback is known and authorized */\
+    FIELD(5, ID, fallback_signer, NULL, node_id)\
+    FIELD(6, U32, total_count, "node_count")\
+    FIELD(7, U32, ok_count, "nodes_ok")\
+    FIELD(8, U32, failed_count, "nodes_failed")\
+    /* Newest version first, and online before offline */\
+    FIELD(9, PARTS, groups, "groups", group_count, CONTROL_ROLLOUT_LIST_MAX, control_rollout_group,\
+          RolloutGroup)           \
+    /* Only in a reply to CONTROL_JOB; failed nodes first, and committed ones last */\
+    FIELD(10, PARTS, nodes, NULL, node_count, CONTROL_ROLLOUT_LIST_MAX, control_rollout_node, RolloutNode)
+
 // The keys are written only for a job that has a definition.
 #define CONTROL_JOB_FIELDS(FIELD) \
     FIELD(1, JOB, job, NULL) \
@@ -254,6 +285,7 @@
     FIELD(231, TIME, retry_ms, "retry") /* start of the next retry */ \
     FIELD(48, BOOL, is_unknown, "state_unknown") /* a node that runs the job did not answer */ \
     FIELD(42, U32, conflict_total, "conflict_count") /* set even if `conflicts` is omitted */ \
+    FIELD(1510, PART, rollout, NULL, control_rollout, Rollout)\
     FIELD(9, TIME, last_due_ms, NULL) \
     FIELD(10, OUTCOME, last_status, NULL) \
     /* The job runs on every node, and `last_status` is the result of one node instead of the whole run */ \
@@ -509,6 +541,7 @@
 #define CONTROL_JOB_HEALTH_FIELDS(FIELD) \
     FIELD(1, JOB, job, "job") \
     FIELD(2, BOOL, paused, "paused") \
+    FIELD(1510, PART, rollout, NULL, control_rollout, Rollout)\
     FIELD(282, BOOL, is_per_node, NULL) /* the job runs on every node; the next three count those */ \
     FIELD(280, U32, healthy_count, NULL) \
     FIELD(283, U32, failing_count, NULL) /* unlike `failing`, ignores what only offline nodes caused */ \

@@ -78,6 +78,21 @@ static const struct codec_field STREAM_FIELDS[] = {CONTROL_STREAM_FIELDS(ROW)};
 static const struct codec_record control_stream_record = {CODEC_ROWS(STREAM_FIELDS, TYPE)};
 #undef TYPE
 
+#define TYPE struct control_rollout_group
+static const struct codec_field ROLLOUT_GROUP_FIELDS[] = {CONTROL_ROLLOUT_GROUP_FIELDS(ROW)};
+static const struct codec_record control_rollout_group_record = {CODEC_ROWS(ROLLOUT_GROUP_FIELDS, TYPE)};
+#undef TYPE
+
+#define TYPE struct control_rollout_node
+static const struct codec_field ROLLOUT_NODE_FIELDS[] = {CONTROL_ROLLOUT_NODE_FIELDS(ROW)};
+static const struct codec_record control_rollout_node_record = {CODEC_ROWS(ROLLOUT_NODE_FIELDS, TYPE)};
+#undef TYPE
+
+#define TYPE struct control_rollout
+static const struct codec_field ROLLOUT_FIELDS[] = {CONTROL_ROLLOUT_FIELDS(ROW)};
+static const struct codec_record control_rollout_record = {CODEC_ROWS(ROLLOUT_FIELDS, TYPE)};
+#undef TYPE
+
 #define TYPE struct control_job
 static const struct codec_field JOB_FIELDS[] = {CONTROL_JOB_FIELDS(ROW)};
 #undef TYPE

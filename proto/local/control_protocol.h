@@ -10,6 +10,7 @@
 #define PROTO_LOCAL_CONTROL_PROTOCOL_H
 
 #include "proto/local/control_fields.h"
+#include "proto/peer/rollout_message.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
@@ -25,6 +26,7 @@ enum {
     CONTROL_OVERVIEW_NEXT_COUNT = 2,
     CONTROL_CHUNK_COUNT_MAX = BOUND(128, 2), // their tallies fit into one peer message
     CONTROL_STREAM_COUNT_MAX = 256,
+    CONTROL_ROLLOUT_LIST_MAX = 100,
     CONTROL_COUNTER_COUNT_MAX = 64, // in a list of metrics; leaves space for later versions to add counters
 };
 
@@ -280,6 +282,28 @@ struct control_statuses {
 
 struct control_chunk {
     CONTROL_CHUNK_FIELDS(CONTROL_DECLARE)
+};
+
+enum control_rollout_state {
+    CONTROL_ROLLOUT_NONE, // the job has no releases, or the agent is older than 1.2
+    CONTROL_ROLLOUT_RUNNING,
+    CONTROL_ROLLOUT_WAITING, // all nodes are offline or holding
+    CONTROL_ROLLOUT_BLOCKED, // the same, but on some the version cannot start
+    CONTROL_ROLLOUT_HALTED,  // too many nodes have failed, and there is no version to go back to
+    CONTROL_ROLLOUT_SUCCEEDED,
+    CONTROL_ROLLOUT_REJECTED,
+};
+
+struct control_rollout_group {
+    CONTROL_ROLLOUT_GROUP_FIELDS(CONTROL_DECLARE)
+};
+
+struct control_rollout_node {
+    CONTROL_ROLLOUT_NODE_FIELDS(CONTROL_DECLARE)
+};
+
+struct control_rollout {
+    CONTROL_ROLLOUT_FIELDS(CONTROL_DECLARE)
 };
 
 struct control_job {

@@ -107,7 +107,10 @@ int job_view_check_supported(const struct job_view *view)
 
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret)
 {
-    *ret = (struct job_change_base){.definition = &view->signed_.definition, .id = view->signed_.id.hash};
+    *ret = (struct job_change_base){
+        .definition = &view->signed_.definition, .id = view->signed_.id.hash, .is_paused = view->row->paused};
+    job_change_judge_base(ret, &view->row->rollout,
+                          view->signed_.permission == PERMISSION_GRANTED ? NULL : &view->signed_.signer_id);
     for (size_t i = 0; i < view->row->conflict_count && ret->settle_count < LIMIT_SETTLED_COUNT_MAX; i++) {
         struct trust_definition other;
         if (trust_open_definition(trust, view->job, view->row->conflicts[i], &other) == COMMAND_DONE)

@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/service_digest.h"
+#include "proto/local/control_protocol.h"
 
 #include <string.h>
 
@@ -46,7 +47,7 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     return bytes_equal(buffer_view(&encoded), body) || job_change_is_none(definition, base);
 }
 
-static bool has_releases(const struct definition *definition)
+bool job_change_has_releases(const struct definition *definition)
 {
     return definition_is_service(definition) || definition_is_ensured(definition);
 }
@@ -64,7 +65,7 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->relaxed_since = 0;
     definition->trigger_id_count = 0;
     definition->retry_since = 0;
-    definition->release = has_releases(definition) ? stamp : 0;
+    definition->release = job_change_has_releases(definition) ? stamp : 0;
     definition->fallback = (struct hash){0};
 }
 
@@ -80,16 +81,43 @@ static struct hash hash_ensured(struct definition job)
     return service_digest(&job);
 }
 
+void job_change_judge_base(struct job_change_base *base, const struct control_rollout *rollout,
+                           const struct node_id *denied)
+{
+    // A first version need not have succeeded, because there is no better one.
+    const bool is_only =
+        hash_is_zero(&base->definition->fallback) && (rollout->ok_count || !rollout->failed_count);
+    base->is_rejected = rollout->state == CONTROL_ROLLOUT_REJECTED;
+    base->is_good = !denied && !base->is_rejected &&
+                    (rollout->is_proven || is_only || rollout->state == CONTROL_ROLLOUT_NONE);
+    base->drops_fallback =
+        denied && (!rollout->fallback_version || node_id_equal(denied, &rollout->fallback_signer));
+}
+
+static bool has_same_stages(const struct spread *a, const struct spread *b)
+{
+    return a->canary_count == b->canary_count && a->batch_count == b->batch_count &&
+           a->batch_percent == b->batch_percent && a->wait_ms == b->wait_ms &&
+           a->failed_percent == b->failed_percent;
+}
+
 static void set_release(struct definition *definition, const struct job_change_base *base)
 {
     const struct definition *before = base->definition;
     const bool is_service = definition_is_service(definition);
     const struct hash wanted = is_service ? service_digest(definition) : hash_ensured(*definition),
                       present = is_service ? service_digest(before) : hash_ensured(*before);
-    const bool is_same = hash_equal(&wanted, &present) && before->release && !base->repeats_release;
-    definition->release = !has_releases(definition) ? 0 : is_same ? before->release : definition->stamp;
+    const bool has_new_plan = definition->nodes_since != before->nodes_since ||
+                              !has_same_stages(&definition->stages, &before->stages);
+    const bool repeats = base->repeats_release || (base->is_rejected && has_new_plan);
+    const bool is_same = hash_equal(&wanted, &present) && before->release && !repeats;
+    // Pause, edit and resume is the way to make sure that the old version does not run again.
+    const bool is_clean_break = base->is_paused && !is_same && !definition_needs_rollouts(definition);
+    definition->release = !job_change_has_releases(definition) ? 0
+                          : is_same                            ? before->release
+                                                               : definition->stamp;
     definition->fallback = is_same || !base->is_good ? before->fallback : base->id;
-    if (!definition_may_fall_back(definition, before) ||
+    if (base->drops_fallback || is_clean_break || !definition_may_fall_back(definition, before) ||
         !(is_service || definition->stages.kind || definition->rolls_back))
         definition->fallback = (struct hash){0};
 }

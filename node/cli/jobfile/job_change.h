@@ -19,6 +19,7 @@ bool job_change_is_none(const struct definition *definition, const struct defini
 bool job_change_is_signed(const struct definition *definition, const struct definition *base,
                           struct bytes body);
 
+bool job_change_has_releases(const struct definition *definition); // it is a service, or has `ensure`
 void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp);
 // What an edit is based on: the job's previous version, and any conflicting versions that the new version
 // replaces.
@@ -27,11 +28,19 @@ struct job_change_base {
     struct hash id;
     struct hash settles[LIMIT_SETTLED_COUNT_MAX];
     size_t settle_count;
-    bool is_good;         // it is the fallback of a new release; otherwise its own fallback is
+    bool is_good;        // it is the fallback of a new release; otherwise its own fallback is
+    bool drops_fallback; // its own fallback must not run any more
+    bool is_rejected;    // by its rollout
+    bool is_paused;
     bool repeats_release; // the edit is rolled out even if it does not change the process
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // filled by job_change_set_next()
     struct trigger_id trigger_ids[LIMIT_TRIGGER_COUNT_MAX];        // likewise
 };
+struct control_rollout;
+// Decides what a release after `base` falls back to. `denied` is a key that is revoked or about to be, which
+// has signed `base`; or NULL.
+void job_change_judge_base(struct job_change_base *base, const struct control_rollout *rollout,
+                           const struct node_id *denied);
 // Makes `definition` the version after `base`. It then points into `base`.
 void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp);
 

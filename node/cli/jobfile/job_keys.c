@@ -120,11 +120,27 @@ static void print_workers(struct buffer *out, const void *record)
         buffer_add_text(out, "yes");
 }
 
-static bool read_serial_chain(struct job_reading *reading, const struct job_file_node *node)
+static bool read_flag(struct job_reading *reading, const struct job_file_node *node, bool *flag)
 {
     const char *text = node->text ? node->text : "";
-    reading->definition->is_serial_chain = name_is_listed(text, "yes,true");
+    *flag = name_is_listed(text, "yes,true");
     return name_is_listed(text, "yes,true,no,false") || job_reading_fail(reading, node, "expected yes or no");
+}
+
+static bool read_rollback(struct job_reading *reading, const struct job_file_node *node)
+{
+    return read_flag(reading, node, &reading->definition->rolls_back);
+}
+
+static void print_rollback(struct buffer *out, const void *record)
+{
+    if (((const struct definition *)record)->rolls_back)
+        buffer_add_text(out, "yes");
+}
+
+static bool read_serial_chain(struct job_reading *reading, const struct job_file_node *node)
+{
+    return read_flag(reading, node, &reading->definition->is_serial_chain);
 }
 
 static void print_serial_chain(struct buffer *out, const void *record)
@@ -411,7 +427,8 @@ const struct job_key job_keys[] = {
      OPTION("shards", "N", "split each run into N shards across the matching nodes; each gets its number, "
             "from 0, in KATYDID_SHARD")},
     {"rolling", "batch", TYPE(TEXT, 0),
-     OPTION("rolling", "N|N%", "run on all matching nodes, this many at a time"),
+     OPTION("rolling", "N|N%", "run on all matching nodes, this many at a time; a service or a job with "
+            "--ensure gets each new version at this pace"),
      .read = job_spread_read_batch, .print = job_spread_print_batch, .check = job_spread_check_rolling},
     {"rolling", "canary", JOB(NUMBER, fanout.canary_count, SPREAD_COUNT_MAX),
      OPTION("canary", "N", "run on this many nodes first, and stop the rollout if one of them fails")},
@@ -419,7 +436,10 @@ const struct job_key job_keys[] = {
      OPTION("rolling-wait", "DUR", "pause between the batches of a rollout; less than 23h")},
     {"rolling", "max_failures", JOB(PERCENT, fanout.failed_percent, 100),
      OPTION("max-failures", "N%", "stop the rollout when more than this share of the nodes has failed; "
-            "`katydid resume` continues it", .default_text = "0%")},
+            "`katydid resume` continues a rolling run", .default_text = "0%")},
+    {"rollback", NULL, TYPE(TEXT, 0),
+     OPTION("rollback", NULL, "with --ensure: run the last good version again where a new one has failed"),
+     JOB_KEY_PER_JOB, .read = read_rollback, .print = print_rollback},
     {"each", "list", TYPE(TEXT, 0),
      OPTION("each", "JOB.KEY", "run one task for each item of a list that the upstream job wrote, with the "
             "item in KATYDID_ITEM; with the suffix :raw, items may contain any characters"),

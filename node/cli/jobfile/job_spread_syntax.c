@@ -6,6 +6,7 @@
 #include "node/calendar/duration.h"
 #include "node/calendar/text/job_text.h"
 #include "node/calendar/text/phrase.h"
+#include "node/cli/jobfile/job_change.h"
 
 static const char SHARDS[] = "shards ";
 
@@ -65,6 +66,11 @@ bool job_spread_check_rolling(struct job_reading *reading, const struct job_file
     definition->spread = DEFINITION_SPREAD_ONE;
     definition->fanout.kind = SPREAD_ROLLING;
     definition->fanout.batch_count += !job_file_find(node, "batch");
+    if (job_change_has_releases(definition)) { // its releases roll out, and not its runs
+        definition->spread = DEFINITION_SPREAD_ALL;
+        definition->stages = definition->fanout;
+        definition->fanout = (struct spread){0};
+    }
     return true;
 }
 
@@ -91,11 +97,11 @@ void job_spread_print_batch(struct buffer *out, const void *record)
         buffer_add_text(out, describe_batch(spread).text);
 }
 
-static void explain_rolling(const struct spread *spread, struct phrase *phrase)
+static void explain_rolling(const char *title, const struct spread *spread, struct phrase *phrase)
 {
     char wait[DURATION_TEXT_SIZE];
     duration_print(spread->wait_ms, wait);
-    phrase_add(phrase, "on matching nodes: ");
+    phrase_add(phrase, "%s: ", title);
     if (spread->canary_count)
         phrase_add(phrase, "%u first, then ", (unsigned)spread->canary_count);
     phrase_add(phrase, "%s at a time", describe_batch(spread).text);
@@ -114,8 +120,10 @@ void job_spread_explain(const struct definition *definition, char ret_text[JOB_S
     struct phrase phrase;
     unsigned count = spread->count;
     phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_SIZE);
-    if (spread->kind == SPREAD_ROLLING)
-        explain_rolling(spread, &phrase);
+    if (definition->stages.kind)
+        explain_rolling("on matching nodes; a new version", &definition->stages, &phrase);
+    else if (spread->kind == SPREAD_ROLLING)
+        explain_rolling("on matching nodes", spread, &phrase);
     else if (definition_has_each(definition))
         phrase_add(&phrase, "once for each of up to %u items, with KATYDID_ITEM; succeeds if all do",
                    (unsigned)definition_item_count_max(definition));

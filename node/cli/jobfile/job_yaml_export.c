@@ -100,6 +100,8 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
         value.size = 0;
         if (key->trigger)
             print_triggers(&value, key, definition);
+        else if (definition->stages.kind && strcmp(key->name, "rolling") == 0)
+            print_record(&value, key, &(struct definition){.fanout = definition->stages});
         else
             print_record(&value, key, definition);
         if (value.size)

@@ -234,13 +234,37 @@ static int check_serial_chain(const struct definition *definition, const struct 
     return COMMAND_DONE;
 }
 
+// Fails if a peer cannot take its part in the job's rollouts. Names the old nodes that run an edited service
+// anyway.
+static int check_rollout(const struct session *session, const struct definition *definition,
+                         const struct demand_nodes *nodes)
+{
+    CLEANUP(buffer_deinit) struct buffer names = {0};
+    const bool is_needed = definition_needs_rollouts(definition);
+    for (const struct control_member *node = nodes->members; node < nodes->members + nodes->count; node++)
+        if (!node->has_unknown_features && !features_has(&node->features, FEATURES_ROLLOUTS) &&
+            (is_needed ? !node->is_worker : demand_may_run(&session->signer, definition, node)))
+            buffer_add_format(&names, " %s", node->name);
+    if (names.size && is_needed)
+        return print_failure(
+            "%s: `rolling`, `check` and `rollback` need version 1.2 on all peers; upgrade:%.*s",
+            definition->name, (int)names.size, (const char *)names.data);
+    if (names.size && !hash_is_zero(&definition->fallback))
+        print_notice("%s: these nodes are older than 1.2, and cannot go back if the new version fails:%.*s",
+                     definition->name, (int)names.size, (const char *)names.data);
+    return COMMAND_DONE;
+}
+
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
     if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition) &&
-        !definition_has_files(definition) && !definition->is_serial_chain)
+        !definition_has_files(definition) && !definition->is_serial_chain &&
+        !definition_needs_rollouts(definition) && !job_change_has_releases(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
+    if (job_change_has_releases(definition))
+        RETURN_IF_ERROR(check_rollout(session, definition, nodes));
     RETURN_IF_ERROR(check_serial_chain(definition, nodes));
     warn_unknown_nodes(definition, nodes);
     warn_old_nodes(session, definition, nodes);

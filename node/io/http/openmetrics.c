@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/json/rollout_json.h"
 #include "proto/local/metrics_counters.h"
 
 enum { COLLECTED_SIZE_MAX = 128 << 20 }; // over twice the need of a fleet with the most nodes and jobs
@@ -27,6 +28,8 @@ struct node {
 struct job {
     int64_t last_success_ms;
     uint32_t name_offset, failing, healthy_count, failing_count, offline_count;
+    uint32_t first_group, group_count;
+    enum control_rollout_state rollout;
     bool known, paused, is_per_node;
 };
 
@@ -35,6 +38,8 @@ struct exposition {
     size_t node_count, node_capacity;
     struct job *jobs; // owned
     size_t job_count, job_capacity;
+    struct control_rollout_group *groups; // owned; of all jobs
+    size_t group_count, group_capacity;
     struct buffer names;   // job names, each NUL-terminated
     size_t family, sample; // output position: index of the family, and of the node or job
 };
@@ -53,6 +58,7 @@ static void exposition_free(void *state)
     struct exposition *exposition = state;
     free(exposition->nodes);
     free(exposition->jobs);
+    free(exposition->groups);
     buffer_deinit(&exposition->names);
     free(exposition);
 }
@@ -81,9 +87,9 @@ static void collect_reply(struct format_body *body, const struct control_reply *
 {
     struct exposition *all = exposition_of(body);
     const struct control_job_health *report = &reply->is.health;
-    body->is_cut_off =
-        all->node_count * sizeof *all->nodes + all->job_count * sizeof *all->jobs + all->names.size >
-        COLLECTED_SIZE_MAX;
+    body->is_cut_off = all->node_count * sizeof *all->nodes + all->job_count * sizeof *all->jobs +
+                           all->group_count * sizeof *all->groups + all->names.size >
+                       COLLECTED_SIZE_MAX;
     if (body->is_cut_off)
         return;
     if (reply->kind == CONTROL_REPLY_METRICS)
@@ -97,9 +103,14 @@ static void collect_reply(struct format_body *body, const struct control_reply *
                      .healthy_count = report->healthy_count,
                      .failing_count = report->failing_count,
                      .offline_count = report->offline_count,
+                     .first_group = (uint32_t)all->group_count,
+                     .group_count = (uint32_t)report->rollout.group_count,
+                     .rollout = report->rollout.state,
                      .known = report->is_reported,
                      .paused = report->paused,
                      .is_per_node = report->is_per_node};
+    for (size_t i = 0; i < report->rollout.group_count; i++)
+        *APPEND(all->groups, all->group_count, all->group_capacity) = report->rollout.groups[i];
     const char *name = name_short_job(report->job);
     buffer_add(&all->names, name, strlen(name) + 1);
 }
@@ -113,6 +124,7 @@ struct writer { // context for writing the samples of one node or job in one fam
     const struct control_metrics *report;
     const struct node *node;
     const struct job *job;
+    const struct control_rollout_group *groups;
 };
 
 static void add_label(struct buffer *out, const char *before, const char *label, const char *value)
@@ -214,6 +226,15 @@ static void write_members(const struct writer *writer)
     labelled(writer, "state", "dead", writer->report->members_dead);
 }
 
+static void write_group(const struct writer *writer, const struct control_rollout_group *group)
+{
+    begin(writer, "");
+    buffer_add_format(writer->out, ",version=\"%" PRIu64 "\"", group->version);
+    label(writer, "phase", rollout_json_phase(group->phase));
+    label(writer, "state", group->is_offline ? "offline" : "online");
+    end_with(writer, group->count);
+}
+
 // --- families ---
 
 enum family {
@@ -250,6 +271,8 @@ enum family {
     JOB_OUTAGE,
     JOB_NODES,
     JOB_PAUSED,
+    JOB_ROLLOUT,
+    JOB_VERSIONS,
     FAMILY_COUNT,
 };
 
@@ -291,6 +314,8 @@ static const struct {
     [JOB_OUTAGE] = {"job_outage", "gauge", "1 if the job is failing only because a node is or was offline."},
     [JOB_NODES] = {"job_nodes", "gauge", "Nodes of a job that runs on every node, by state: healthy, failing or offline."},
     [JOB_PAUSED] = {"job_paused", "gauge", "Whether an operator has paused the job."},
+    [JOB_ROLLOUT] = {"job_rollout", "gauge", "1 for the state of the latest rollout of a service or of a job with ensure."},
+    [JOB_VERSIONS] = {"job_version_nodes", "gauge", "Nodes of such a job by the version that they last started; 0 if none is known."},
 };
 // clang-format on
 
@@ -361,6 +386,10 @@ static void write_job(const struct writer *writer, enum family family)
         labelled(writer, "state", STATES[i], counts[i]);
     if (family == JOB_PAUSED)
         number(writer, "", job->paused);
+    if (family == JOB_ROLLOUT && job->rollout)
+        labelled(writer, "state", rollout_json_state(job->rollout), 1);
+    for (size_t i = 0; family == JOB_VERSIONS && i < job->group_count; i++)
+        write_group(writer, &writer->groups[job->first_group + i]);
 }
 
 static void write_sample(const struct exposition *all, struct buffer *out)
@@ -369,6 +398,7 @@ static void write_sample(const struct exposition *all, struct buffer *out)
     struct writer writer = {.out = out, .family = FAMILIES[family].name};
     if (family >= JOB_SUCCESS) {
         writer.job = &all->jobs[all->sample];
+        writer.groups = all->groups;
         writer.label = "name";
         writer.name = (const char *)all->names.data + writer.job->name_offset;
         write_job(&writer, family);

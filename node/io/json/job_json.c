@@ -3,6 +3,7 @@
 #include "node/calendar/join_window.h"
 #include "node/calendar/text/job_text.h"
 #include "node/io/json/field_json.h"
+#include "node/io/json/rollout_json.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/parameters.h"
 #include "proto/record/signed_envelope.h"
@@ -84,7 +85,7 @@ static void describe_parameter(struct object out, const void *item)
 
 static void describe_definition(struct object out, const struct definition *definition)
 {
-    const struct spread *spread = &definition->fanout;
+    const struct spread *spread = definition->stages.kind ? &definition->stages : &definition->fanout;
     object_text(out, "namespace", definition->namespace_name);
     object_list(out, "triggers", OBJECT_ARRAY(definition->triggers, definition->trigger_count),
                 describe_trigger);
@@ -143,6 +144,7 @@ static void describe_state(struct object out, const struct control_job *it)
     }
     if (object_has(out, it->stream_count))
         object_list(out, "streams", OBJECT_ARRAY(it->streams, it->stream_count), describe_control_stream);
+    rollout_json_describe(out, &it->rollout);
     object_bool(out, "needs_attention", health_is_bad(it->health));
     if (object_is_requested(out, "signed_definition"))
         object_base64(out, "signed_definition", it->definition);

@@ -2,6 +2,7 @@
 
 #include "node/io/json/field_json.h"
 #include "node/io/json/job_json.h"
+#include "node/io/json/rollout_json.h"
 #include "node/io/json/root_text.h"
 #include "node/ledger/occurrence_id.h"
 
@@ -234,6 +235,7 @@ static void describe_job_health(struct object out, const void *item)
 {
     const struct control_job_health *it = item;
     CONTROL_JOB_HEALTH_FIELDS(KEY)
+    rollout_json_describe(out, &it->rollout);
     object_count_if(out, "nodes_healthy", it->is_per_node, it->healthy_count);
     object_count_if(out, "nodes_failing", it->is_per_node, it->failing_count);
     object_count_if(out, "nodes_offline", it->is_per_node, it->offline_count);

@@ -78,7 +78,7 @@ class Ensure(fleet_case.FleetCase):
         self.assertEqual(self.witness.read_text(), "")
 
     def test_conflicts_are_refused(self):
-        for options in ("--rolling", "1"), ("--spread", "one"), ("--shards", "2"), ("--boot",), ("--every", "1h"), ("--at-most-once",):
+        for options in ("--spread", "one"), ("--shards", "2"), ("--boot",), ("--every", "1h"), ("--at-most-once",):
             self.assertIn("ensure", self.nas.run("add", "app", "--ensure", "--user", "root", *options, "--", "true", status=2).stderr)
 
 

@@ -14,7 +14,8 @@
 
 enum { RECORD_DIGIT_COUNT_MIN = 8 };
 
-// `wanted` is a version or the start of a record's id. Without it, the last edit or the deletion is undone.
+// `wanted` is a version or the start of a record's id. Without it, the last edit or the deletion is undone,
+// or all edits since the last good version if the release was rejected.
 static bool is_meant(const struct job_view *present, const struct change *change, const char *wanted)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -28,7 +29,11 @@ static bool is_meant(const struct job_view *present, const struct change *change
         return text_starts_with(print_hex(&change->id, HASH_SIZE).text, wanted);
     if (wanted)
         return strcmp(print_format("%llu", (unsigned long long)job.version).text, wanted) == 0;
-    return !present->row || hash_equal(&change->id.hash, &now->edited_from);
+    if (!present->row)
+        return true;
+    const bool went_back =
+        present->row->rollout.state == CONTROL_ROLLOUT_REJECTED && !hash_is_zero(&now->fallback);
+    return hash_equal(&change->id.hash, went_back ? &now->fallback : &now->edited_from);
 }
 
 // Returns true if `change` prevailed over the later `other`, as after edits on both sides of a partition.

@@ -10,6 +10,7 @@
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/jobs/rollout_view.h"
 #include "node/cli/files/attachments.h"
 #include "node/cli/files/file_changes.h"
 #include "node/cli/jobfile/add_options.h"
@@ -52,7 +53,7 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
     RETURN_IF_ERROR(add_options_read_input(line, arena, map));
     if (!job_schema_read(map, &context, arena, job, &error))
         return add_options_print_error(&error);
-    return COMMAND_DONE;
+    return rollout_view_check_options(line, &job->definition);
 }
 
 static void print_next(const struct preview *preview, const char *title)
@@ -199,7 +200,9 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
                 print_added(line, job, preview, name_short_job(name)));
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
     warn_preflight(&session, definition, name);
-    return status;
+    RETURN_IF_ERROR(status);
+    return command_line_has(line, "wait-rollout") ? rollout_view_wait(&session, name, definition->release)
+                                                  : COMMAND_DONE;
 }
 
 int commands_add(const struct command_line *line)

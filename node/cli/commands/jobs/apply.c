@@ -13,6 +13,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/jobs/rollout_view.h"
 #include "node/cli/files/attachments.h"
 #include "node/cli/files/file_changes.h"
 #include "node/cli/jobfile/diff.h"
@@ -274,7 +275,11 @@ static int plan_job(void *context, const struct job_view *view)
     if (kind == STEP_CHANGED)
         step->join = active_runs_find_join(&plan->session.client, base, definition);
     step->was_service = base && definition_is_service(base);
-    return is_same ? COMMAND_DONE : draft_step(plan, step, view);
+    if (!is_same)
+        return draft_step(plan, step, view);
+    job->definition.release = base->release; // for --wait
+    rollout_view_notice_rejected(view);
+    return COMMAND_DONE;
 }
 
 static int plan_jobs(struct plan *plan)
@@ -601,6 +606,17 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
                                                                                              : status;
 }
 
+// Also waits for unchanged jobs, so that a repeated deployment gives the same result.
+static int await_rollouts(struct plan *plan)
+{
+    int status = COMMAND_DONE;
+    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
+        if (job_change_has_releases(&step->wanted->definition) &&
+            rollout_view_wait(&plan->session, step->job, step->wanted->definition.release) != COMMAND_DONE)
+            status = COMMAND_FAILED;
+    return status;
+}
+
 static int read_files(const struct command_line *line, struct job_set *set)
 {
     const char *user = command_line_find(line, "user");
@@ -648,8 +664,9 @@ int apply_run(const struct command_line *line, const struct apply_revert *revert
 {
     CLEANUP(plan_deinit)
     struct plan plan = {.replaces = command_line_find(line, "replaces"), .revert = revert};
-    if (command_line_has(line, "print-records") && command_line_has(line, "dry-run"))
-        return print_usage("--print-records cannot be combined with --dry-run");
+    const bool waits = command_line_has(line, "wait");
+    if (command_line_has(line, "print-records") + command_line_has(line, "dry-run") + waits > 1)
+        return print_usage("--print-records, --dry-run and --wait cannot be combined");
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
         return print_usage("--yes requires --prune");
     if (command_line_has(line, "exit-code") && !command_line_has(line, "dry-run"))
@@ -667,5 +684,6 @@ int apply_run(const struct command_line *line, const struct apply_revert *revert
     RETURN_IF_ERROR(make_plan(line, &plan));
     RETURN_IF_ERROR(check_cycles(&plan));
     RETURN_IF_ERROR(check_nodes(&plan));
-    return execute_plan(line, &plan);
+    RETURN_IF_ERROR(execute_plan(line, &plan));
+    return waits ? await_rollouts(&plan) : COMMAND_DONE;
 }

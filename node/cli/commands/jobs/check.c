@@ -135,17 +135,17 @@ static json_t *describe_job(const struct job_schema_job *given, const struct pre
         if (preview_blackout_end_ms(preview, due_ms))
             json_array_append_new(blackouts, document_time(due_ms));
     }
-    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "job", name_short_job(job), "when",
-                     list_triggers(given, preview), "but", document_text_or_null(modifiers), "runs",
-                     document_text_or_null(
-                         definition->spread == DEFINITION_SPREAD_ALL ? "on every matching node" : fanout),
-                     "next", times, "in_blackout", blackouts, "catch_up", document_text_or_null(catch_up),
-                     "never", document_text_or_null(preview_why_never(preview, definition, now_ms, buffer)),
-                     "clock_changes",
-                     preview->due_count && job_time_has_zone(definition)
-                         ? list_changes(definition, preview->zone.zone, now_ms)
-                         : json_array(),
-                     "where", document_text_or_null((const char *)where.data));
+    return json_pack(
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "job", name_short_job(job), "when",
+        list_triggers(given, preview), "but", document_text_or_null(modifiers), "runs",
+        document_text_or_null(
+            definition->spread == DEFINITION_SPREAD_ALL && !fanout[0] ? "on every matching node" : fanout),
+        "next", times, "in_blackout", blackouts, "catch_up", document_text_or_null(catch_up), "never",
+        document_text_or_null(preview_why_never(preview, definition, now_ms, buffer)), "clock_changes",
+        preview->due_count && job_time_has_zone(definition)
+            ? list_changes(definition, preview->zone.zone, now_ms)
+            : json_array(),
+        "where", document_text_or_null((const char *)where.data));
 }
 
 static void print_field(const char *title, const json_t *job, const char *key)

@@ -14,6 +14,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
+#include "node/cli/commands/jobs/rollout_view.h"
 #include "node/cli/files/attachments.h"
 #include "node/cli/files/file_changes.h"
 #include "node/cli/jobfile/add_options.h"
@@ -40,6 +41,7 @@ struct editing {
     struct job_view *view; // the version being edited
     char path[64];         // temporary file; kept on failure so that the user's edits are not lost
     struct job_change_base base;
+    uint64_t release; // of the job after the command
     struct attachments attachments;
     struct buffer before; // owned: the job's YAML before the change
     struct job_set set;   // owned: the job as parsed after the change
@@ -102,6 +104,9 @@ static int check_base(struct editing *editing)
         job_yaml_print(&now.signed_.definition, name_short_job(now.job), &theirs);
         diff_print(buffer_view(&editing->before), buffer_view(&theirs), stderr);
     }
+    if (status == COMMAND_DONE) // the rollout may have ended meanwhile
+        job_change_judge_base(&editing->base, &now.row->rollout,
+                              now.signed_.permission == PERMISSION_GRANTED ? NULL : &now.signed_.signer_id);
     return status;
 }
 
@@ -129,12 +134,14 @@ static void print_result(const struct editing *editing, const struct definition 
 static bool is_unchanged(const struct editing *editing, const struct definition *definition)
 {
     const struct trust_definition *before = &editing->view->signed_;
-    bool is_same = before->permission == PERMISSION_GRANTED &&
+    bool is_same = !editing->base.repeats_release && before->permission == PERMISSION_GRANTED &&
                    !sign_has_higher_version(&editing->session->signer, &before->definition) &&
                    (job_change_is_none(definition, &before->definition) ||
                     job_yaml_is_same(definition, &before->definition));
-    if (is_same)
+    if (is_same) {
         print_result(editing, &before->definition, false);
+        rollout_view_notice_rejected(editing->view);
+    }
     return is_same;
 }
 
@@ -158,8 +165,9 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
         return COMMAND_DONE;
     RETURN_IF_ERROR(chain_edits_check(editing->session, editing->view, definition));
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
-    editing->base.is_good = hash_is_zero(&editing->base.definition->fallback);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
+    editing->release = definition->release;
+    RETURN_IF_ERROR(demand_check(editing->session, definition));
     RETURN_IF_ERROR(demand_fit_triggers(editing->session, definition, editing->base.definition));
     const struct active_join join =
         active_runs_find_join(&editing->session->client, &editing->view->signed_.definition, definition);
@@ -185,8 +193,7 @@ static int check_fleet(const struct editing *editing, const struct definition *d
     RETURN_IF_ERROR(job_webhook_check_spread(session, &editing->view->signed_.definition, definition));
     RETURN_IF_ERROR(cycle_check(session, definition));
     RETURN_IF_ERROR(job_webhook_check(session, definition));
-    RETURN_IF_ERROR(voter_advice_check_job(session, definition));
-    return demand_check(session, definition);
+    return voter_advice_check_job(session, definition);
 }
 
 // Relative paths start at the working directory, also in the editor's temporary file.
@@ -265,6 +272,7 @@ static int set(struct editing *editing)
     const struct definition *before = &editing->view->signed_.definition;
     struct job_schema_job job;
     RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
+    RETURN_IF_ERROR(rollout_view_check_options(line, &job.definition));
     RETURN_IF_ERROR(job_webhook_keep(&job, editing->view, &editing->set.arena));
     const struct hash wanted = definition_schedule(&job.definition), present = definition_schedule(before);
     if (!hash_equal(&wanted, &present))
@@ -287,11 +295,15 @@ static int change(const struct command_line *line, int (*how)(struct editing *))
         status = job_view_check_supported(&session.view);
     if (status == COMMAND_DONE) {
         job_view_base(&session.trust, &session.view, &editing.base);
+        editing.base.repeats_release = command_line_has(line, "again");
+        editing.release = session.view.signed_.definition.release;
         job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);
         status = how(&editing);
     }
     if (status == COMMAND_DONE)
         status = attachments_replicate(&editing.attachments, &session.client);
+    if (status == COMMAND_DONE && command_line_has(line, "wait-rollout"))
+        status = rollout_view_wait(&session, session.view.job, editing.release);
     attachments_deinit(&editing.attachments);
     buffer_deinit(&editing.before);
     job_set_deinit(&editing.set);
@@ -308,7 +320,7 @@ int commands_set(const struct command_line *line)
     bool has_change = line->has_rest;
     for (size_t i = 0; i < line->value_count; i++) {
         const char *option = line->values[i].option->name;
-        has_change |= add_options_has(option) || strcmp(option, "unset") == 0;
+        has_change |= add_options_has(option) || name_is_listed(option, "unset,again,wait-rollout");
     }
     if (!has_change)
         return print_usage(

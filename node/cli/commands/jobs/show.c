@@ -8,6 +8,7 @@
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/jobs/rollout_view.h"
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/local_time.h"
@@ -160,7 +161,9 @@ static void print_job(const struct display *display)
     print_definition(&display->view->signed_.definition, name_short_job(display->view->job));
     printf("\n");
     print_owners(row);
-    wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
+    rollout_view_print(&row->rollout);
+    if (!row->rollout.state)
+        wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
     if (row->last_task_count)
         wrap_field("last      ", "%s %s: %s", ledger_status_text(row->last_status),
                    time_of(display, row->last_due_ms).text, reason_text(row->last_reason).text);

@@ -13,6 +13,7 @@
 #include "node/core/jobs/job/fixed_delay.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/requests/api/rollout_reply.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/scheduling/triggers/event_trigger.h"
 #include "node/core/scheduling/triggers/interval_fill_in.h"
@@ -25,8 +26,8 @@
 
 enum {
     ANSWER_LIST_MAX = 64, // maximum conflicts or pauses listed per job
-    // The bytes of a reply that are left for those, after the definition, the streams, and 12 KiB for texts
-    // and framing
+    // The bytes of a reply that are left for those, after the definition, the streams or the rollout, and 12
+    // KiB for texts and framing
     ANSWER_LISTS_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - LIMIT_DEFINITION_SIZE_MAX -
                             CONTROL_STREAM_COUNT_MAX * (NAME_SIZE + STREAM_ACTIVITY_ERROR_SIZE + 64) -
                             12 * 1024,
@@ -64,7 +65,8 @@ static int64_t due_after_ms(const struct api *api, const struct job *job, int64_
 
 int64_t api_job_next_ms(const struct api *api, const struct job *job)
 {
-    return due_after_ms(api, job, api->self->wall_ms, true);
+    const int64_t next_ms = due_after_ms(api, job, api->self->wall_ms, true);
+    return job->spec.is_service && next_ms < api->self->wall_ms ? 0 : next_ms; // a start on other nodes
 }
 
 // Fills in the names of the nodes that store the job's history. Returns the name of the job's owner, or "" if
@@ -212,7 +214,10 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
 
 void api_job_reply(struct api *api, const struct answer *answer, const struct job *job)
 {
-    reply_job(api, answer, job, build_signed_reply(api, job, NULL));
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct control_reply reply = build_signed_reply(api, job, NULL);
+    reply.is.job.rollout = rollout_reply_build(api->ingest->schedule, job, false, &arena);
+    reply_job(api, answer, job, reply);
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)
@@ -267,7 +272,9 @@ static void reply_named(struct api *api, uint64_t client, const struct control_r
             reply_deleted(api, client, request->names[i]);
             continue;
         }
+        CLEANUP(arena_deinit) struct arena arena = {0};
         struct control_reply reply = build_signed_reply(api, job, &storage);
+        reply.is.job.rollout = rollout_reply_build(api->ingest->schedule, job, false, &arena);
         answer_reply(api->answers, client, &reply);
     }
     answer_last(api->answers, client, 0, "%s", "");
@@ -341,6 +348,8 @@ static void reply_details(struct api *api, struct answer *answer, const struct j
     }
     reply.is.job.streams = streams;
     reply.is.job.stream_count = answer->stream_count;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    reply.is.job.rollout = rollout_reply_build(api->ingest->schedule, job, true, &arena);
     reply_job(api, answer, job, reply);
 }
 

@@ -11,6 +11,8 @@
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/worker_scope.h"
+#include "node/core/requests/api/rollout_reply.h"
+#include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/node_metrics.h"
 #include "node/core/requests/query/peer_query.h"
 #include "node/core/requests/query/query_window.h"
@@ -287,6 +289,8 @@ static void reply_job_status(struct api *api, struct answer *answer, const struc
                                   .is.health = {.job = job->name, .paused = job->spec.is_paused}};
     struct control_job_health *out = &reply.is.health;
     out->is_reported = report && report->tag == tag_of(job);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    out->rollout = rollout_reply_build(api->ingest->schedule, job, false, &arena);
     out->is_per_node = job->spec.is_per_node;
     out->offline_count = api_count_offline(api, job);
     if (out->is_reported) {

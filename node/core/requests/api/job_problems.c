@@ -56,7 +56,13 @@ static bool has_next_step(const char *problem)
                                              REASON_DELIVERIES_OWNER_TOO_OLD,
                                              REASON_NO_PEER_ONLINE,
                                              REASON_SECRET_NOT_SEALED,
-                                             REASON_SHARE_USED_UP};
+                                             REASON_SHARE_USED_UP,
+                                             REASON_RELEASE_REJECTED,
+                                             REASON_RELEASE_HALTED,
+                                             REASON_RELEASE_FAILED,
+                                             REASON_RELEASE_BLOCKED,
+                                             REASON_RELEASE_NO_MAJORITY,
+                                             REASON_RELEASE_NODE_SILENT};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;

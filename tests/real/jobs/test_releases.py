@@ -1,0 +1,135 @@
+# test_releases.py - what the command line signs, shows and waits for when a service or an --ensure job gets a new version.
+import getpass
+import pathlib
+import socket
+import subprocess
+import sys
+import urllib.request
+
+import fleet
+import fleet_case
+import http_client
+import needs
+import released
+import suite
+
+FAILED, USAGE = 1, 2
+
+
+class Releases(fleet_case.FleetCase):
+    def setUp(self):
+        self.hub = self.fleet.first_node("hub")
+
+    def rollout(self, node=None):
+        return (node or self.hub).ask("show", "app")["rollout"]
+
+    def expect(self, **keys):
+        rollout = self.rollout()
+        self.assertEqual({key: rollout[key] for key in keys}, keys, rollout)
+
+    @needs.program("curl")
+    def test_a_web_server_goes_back(self):
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port = probe.getsockname()[1]
+        page, url = pathlib.Path(self.fleet.path("health")), f"http://127.0.0.1:{port}/health"
+        page.write_text("one")
+
+        def serves():
+            try:
+                return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5).read() == b"one"
+            except OSError:
+                return False
+
+        self.hub.add("app", "--restart", "always", "--rolling", "1", "--attach", str(page), "--wait",
+                     "--check", f"curl -fsS --noproxy '*' {url}",
+                     "--shell", f"exec {sys.executable} -m http.server --bind 127.0.0.1 {port}")
+        page = page.rename(page.with_name("misnamed"))
+        said = self.hub.run("set", "app", "--attach", str(page), "--check-within", "3s", "--wait", status=FAILED).stderr
+        self.assertRegex(said, r"\| .*curl: ")
+        self.expect(state="rejected", summary="v1 on 1", fallback_version=1)
+        fleet.wait_until(serves, 30, "the old version serves its own file")
+
+    def test_a_rejected_version_is_never_the_fallback(self):
+        self.fleet.join("pi", self.hub, "--worker")
+        self.hub.add("app", "--ensure", "--workers", "--rolling", "50%", "--canary", "1", "--rollback", "--shell", "true", "--wait")
+        self.expect(state="succeeded", summary="v1 on 2")
+        self.assertIn("| broken", self.hub.run("set", "app", "--shell", "echo broken; false", "--wait", status=FAILED).stderr)
+        self.assertRegex(self.hub.run("show", "app").stdout, r"\(on v1\) failed: .*katydid logs \w+")
+        exported = self.hub.run("export").stdout
+        self.assertIn("rolling: {batch: 50%, canary: 1}\n    rollback: yes", exported.replace('"', ""))
+        self.assertIn("this version was rejected", self.hub.run("apply", "-", "--wait", stdin=exported, status=FAILED).stderr)
+        trials = {self.rollout()["nodes"][0]["run"]}
+        for count, *options in (1, "--note", "the same release"), (2, "--again"), (3, "--rolling", "1"):
+            self.hub.run("set", "app", *options, "--wait", status=FAILED)
+            self.expect(state="rejected", summary="v1 on 2", fallback_version=1)
+            trials.add(self.rollout()["nodes"][0]["run"])
+            self.assertEqual(len(trials), count)
+        self.assertNotIn("broken", self.hub.run("revert", "app", "--print").stdout)
+        self.hub.run("revert", "app", "1", "--wait")
+        self.hub.run("apply", "-", "--wait", stdin=exported.replace("false", "true"))
+        self.expect(state="succeeded", summary="v7 on 2", fallback_version=6)
+
+    def test_nodes_that_are_behind(self):
+        pi = self.fleet.join("pi", self.hub, "--worker")
+        self.hub.add("app", "--ensure", "--workers", "--rolling", "2", "--shell", "true", "--wait")
+        self.assertEqual([self.rollout(pi)[key] for key in ("own_only", "summary")], [True, "v1 on 1"])
+        pi.run("drain")
+        self.assertIn("pi (on v1) is holding", self.hub.run("set", "app", "--env", "V=2", "--wait").stderr)
+        pi.stop()
+        fleet.wait_until(lambda: self.rollout()["summary"] == "v2 on 1, v1 on 1 (offline)", 60, "pi is offline")
+        web = http_client.by_web(self.hub)
+        self.addCleanup(web.close)
+        metrics = web.fetch("/metrics").body.decode()
+        self.assertIn('katydid_job_version_nodes{name="app",version="1",phase="holding",state="offline"} 1', metrics)
+        self.assertIn('katydid_job_rollout{name="app",state="succeeded"} 1', metrics)
+
+    def test_versions_that_are_no_fallback(self):
+        self.hub.add("app", "--restart", "always", "--shell", "false")
+        self.hub.run("set", "app", "--wait", status=FAILED)
+        self.expect(state="halted")
+        self.hub.run("set", "app", "--shell", "sleep 600")
+        self.expect(fallback_version=None)
+        self.hub.run("set", "app", "--env", "V=3")
+        self.expect(fallback_version=2)
+        self.hub.run("pause", "app")
+        self.assertIn("paused", self.hub.run("set", "app", "--env", "V=4", "--wait", status=FAILED).stderr)
+        self.expect(fallback_version=None)
+
+    def test_an_adopted_job_loses_the_fallback_of_the_revoked_key(self):
+        key = self.hub.operator("ann", "--namespace", "main", "--user", getpass.getuser())
+        self.hub.add("app", "--operator", key, "--restart", "always", "--shell", "sleep 600")
+        self.hub.run("set", "app", "--operator", key, "--env", "V=2")
+        self.expect(fallback_version=1)
+        self.hub.run("key", "revoke", "ann", "--adopt", "--accept", "all")
+        self.hub.run("set", "app", "--env", "V=4")
+        self.expect(fallback_version=3)
+
+    def test_another_edit_ends_the_wait(self):
+        self.hub.add("app", "--ensure", "--shell", "sleep 600")
+        with subprocess.Popen(self.hub.command("set", "app", "--env", "V=2", "--wait"), env=self.fleet.environment, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as waiting:
+            waiting.stdout.readline()
+            self.hub.run("set", "app", "--env", "V=3")
+            self.assertIn("superseded", waiting.communicate()[1])
+            self.assertEqual(waiting.returncode, FAILED)
+
+    def test_options(self):
+        for name in "ab":
+            self.hub.add(name, "--shell", "true")
+        self.hub.add("join", "--after", "a", "--after", "b", "--wait", "any", "--shell", "true")
+        self.assertTrue(self.hub.ask("set", "join", "--wait=all", "--window", "1h")["changed"])
+        for option in "--wait", "--again", "--rollback":
+            self.hub.run("set", "a", option, status=USAGE)
+
+    @suite.slow
+    @released.may_join
+    def test_an_old_peer_is_named(self):
+        self.fleet.join("old", self.hub, binary=released.binary("1.1.0"))
+        fleet.wait_until(lambda: [node["state"] for node in self.hub.ask("members")["items"]] == ["alive"] * 2, 30, "old has joined")
+        self.hub.add("app", "--restart", "always", "--spread", "all", "--shell", "sleep 600")
+        self.assertIn("upgrade: old", self.hub.run("set", "app", "--rolling", "1", status=FAILED).stderr)
+        self.assertIn("fails: old", self.hub.run("set", "app", "--env", "V=2").stderr)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
