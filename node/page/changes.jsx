@@ -37,10 +37,10 @@ async function loadPlan(job, { which, isDeleted }) {
 }
 
 // Shows what a revert would change in the present job, and signs it. The plan is loaded once, so it cannot change unseen.
-function Revert({ job, revert, onClose }) {
+export function Revert({ job, revert, onClose, staysInView }) {
     const [plan, setPlan] = useState({}), { answer } = plan, signing = useSigning();
     useEffect(() => void loadPlan(job, revert).then((loaded) => setPlan({ answer: loaded }), (error) => setPlan({ error })), []);
-    const sign = () => signing.sign("apply", answer.draft, `${revert.isDeleted ? "Restored" : "Reverted"} ${job}.`, () => linkTo("jobs", job));
+    const sign = () => signing.sign("apply", answer.draft, `${revert.isDeleted ? "Restored" : "Reverted"} ${job}.`, () => (staysInView ? void onClose() : linkTo("jobs", job)));
     return (
         <div class="note warn revert">
             <LoadState of={plan} />

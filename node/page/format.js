@@ -69,6 +69,8 @@ const TONES = {
 export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "–" };
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "quiet";
 
+export const isService = (job) => job.triggers.some(({ restart }) => restart);
+
 export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "waiting");
 // A row's `outcome` is that of one attempt. It is the outcome of the run only if no retry follows.
 export const isFinal = (run) => Boolean(run.outcome) && !run.retrying;

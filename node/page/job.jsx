@@ -7,18 +7,20 @@ import { Grid } from "./grid.jsx";
 import { JobState, useRunning } from "./job_state.jsx";
 import { kinds, nowMs, useLoad, useQuery } from "./live.js";
 import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./components.jsx";
+import { tasksOf } from "./node_health.js";
 import { Confirm, Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, loadRunsBackTo, runsOf } from "./rows.jsx";
 import { RUN_FORM_FIELDS, RunForm, needsRunForm } from "./run_form.jsx";
 import { Trends } from "./trends.jsx";
-import { canRetry, isFinal, shortJob, size, time, transientPrefixOf } from "./format.js";
+import { Versions } from "./versions.jsx";
+import { canRetry, isFinal, isService, shortJob, size, time, transientPrefixOf } from "./format.js";
 
 const ROW_COUNT = 15;
 // The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load older runs" multiplies both.
 const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
 const HISTORY_FIELDS = `${RUN_FIELDS},root,reason_clauses,jitter_ms,task,tasks`;
-const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes,spread,rolling";
+const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes,spread,rolling,rollout";
 
 // Loads the job's latest runs with their tasks. The answer's `hasMore` is true if older runs were left out.
 function useHistory(job, factor, refresh) {
@@ -47,15 +49,15 @@ function Actions({ job, runs, running, session }) {
     const run = (options) => signing.sign("run", { job: name, ...options }, `Requested a run of ${name}.`, () => void setAsking(false));
     const remove = () => signing.sign("delete", { job: name }, `Deleted ${name}.`, () => linkTo("jobs"));
     const act = (action, done) => () => signing.sign(action, { job: job.name }, done);
-    const cancel = <button disabled={!running.has(name) && runs.every(isFinal)} onClick={act("cancel", `Requested the cancellation of the runs of ${name}.`)}>Cancel runs</button>;
+    const cancel = <button disabled={!running.has(name) && runs.every(isFinal)} onClick={act("cancel", `Requested the cancellation of the runs of ${name}.`)}>{isService(job) ? "Restart everywhere" : "Cancel runs"}</button>;
     if (transientPrefixOf(name)) return session?.canSign && <><div class="tools">{cancel}</div><Outcome of={signing} /></>;
     if (!session?.canSign) return <ReadOnly session={session} command={`katydid edit ${name}`} />;
     return (
         <>
             <div class="tools">
-                {needsRunForm(job)
+                {!isService(job) && (needsRunForm(job)
                     ? <button aria-expanded={isAsking} onClick={() => setAsking(!isAsking)}>Run now…</button>
-                    : <button onClick={() => run()}>Run now</button>}
+                    : <button onClick={() => run()}>Run now</button>)}
                 <button onClick={job.paused ? act("resume", `${name} is resumed.`) : act("pause", `${name} is paused.`)}>
                     {job.paused ? "Resume" : "Pause"}
                 </button>
@@ -63,7 +65,7 @@ function Actions({ job, runs, running, session }) {
                 {cancel}
                 {last?.reason_clauses.some(({ code }) => code === "rollout_stopped")
                     ? <button onClick={act("resume", "Requested that the rollout continues.")}>Continue rollout</button>
-                    : <button disabled={!last || !canRetry(last)} onClick={act("retry", `Requested a retry of ${name}.`)}>Retry last run</button>}
+                    : !isService(job) && <button disabled={!last || !canRetry(last)} onClick={act("retry", `Requested a retry of ${name}.`)}>Retry last run</button>}
                 <Confirm label="Delete" question={`Delete ${name} on all nodes? Its runs are kept, and History can restore it.`} onConfirm={remove} />
             </div>
             {isAsking && <RunForm job={job} isBusy={signing.isBusy} onRun={run} onClose={() => setAsking(false)} />}
@@ -116,16 +118,16 @@ const streamsOf = ({ streams }) => streams?.map((stream) => (
 ));
 
 const Schedule = ({ job, running }) => (
-    <Section title="Schedule">
+    <Section title={isService(job) ? "Service" : "Schedule"}>
         <Facts facts={[
             ["When", job.when_text],
             ["Where", job.where_text],
             ["Stream", streamsOf(job)],
             ["Attached files", job.attached_bytes && size(job.attached_bytes)],
             ["Guarantee", job.guarantee === "at-most-once" && <>at most once, if the <a href={linkTo("nodes")}>voters</a> agree</>],
-            ["Last run", <JobState job={job} running={running} />],
-            [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
-            ["Owner", job.spread === "all" && !job.rolling ? "each node schedules its own task" : job.owner ? <NodeLink name={job.owner} /> : "none"],
+            [isService(job) ? "State" : "Last run", <JobState job={job} running={running} />],
+            [job.paused ? "Next, if resumed" : "Next", !isService(job) && nextTimes(job)],
+            ["Owner", job.spread === "all" && (job.rollout || !job.rolling) ? "each node schedules its own task" : job.owner ? <NodeLink name={job.owner} /> : "none"],
             ["Replicas", job.replicas.join(", ")],
             ["If a node fails", job.owner && <Failover job={job} />],
         ]} />
@@ -156,12 +158,12 @@ export function Job({ subject }) {
             {job?.conflict_count > 0 && (
                 <p class="note warn">This job has conflicting edits. <a href={linkTo("edit", name)}>Resolve the conflict</a></p>
             )}
+            {job?.rollout && <Versions job={job} session={session} />}
             {job && <Dependencies job={name} runs={runs} />}
-            <Grid runs={runs} />
-            <Trends runs={runs} />
+            {!job?.rollout && <><Grid runs={runs} /><Trends runs={runs} /></>}
             <div class="columns">
                 {job && <div><Schedule job={job} running={running} />{session?.isServed && <Definition job={job} />}</div>}
-                {(job || runs.length > 0) && <Runs runs={runs} history={history} onLoadMore={factor === 1 && (() => setFactor(MORE_FACTOR))} />}
+                {(job || runs.length > 0) && <Runs runs={job?.rollout ? tasksOf(history.answer) : runs} history={history} onLoadMore={factor === 1 && (() => setFactor(MORE_FACTOR))} />}
             </div>
         </>
     );

@@ -13,13 +13,14 @@ import { JobStrip } from "./rows.jsx";
 import { count, number } from "./format.js";
 
 const PAGE_COUNT = 50;
-const FIELDS = "name,when_text,where_text,owner,paused,next,last,health,retry,state_unknown,problem,conflict_count,job_count,match_count";
+const FIELDS = "name,when_text,where_text,owner,paused,next,last,health,retry,state_unknown,problem,conflict_count,rollout,job_count,match_count";
 const FILTERS = [["", "All"], ["failed", "Failing"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
 
 const columnsOf = (running) => [
     ["Job", (job) => (
         <>
             <JobLink job={job.name} /> {job.conflict_count > 0 && <State word="conflict" tone="warn" />}
+            {job.rollout && <div class="quiet">{job.rollout.summary}</div>}
             {job.problem && <div class="quiet"><Sentence text={job.problem} /></div>}
         </>
     ), "name"],
@@ -27,7 +28,7 @@ const columnsOf = (running) => [
     ["Where", (job) => job.where_text, "wide"],
     ["Last run", (job) => <JobState job={job} running={running} />, "last"],
     ["Outcomes", (job) => <JobStrip job={job.name} />, "outcomes"],
-    ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} isAhead />), "tight next"],
+    ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : !job.rollout && <Relative atMs={job.next_ms} isAhead />), "tight next"],
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
 ];
 

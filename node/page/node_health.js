@@ -3,7 +3,7 @@ import { useRef } from "preact/hooks";
 import { ask, itemsOf } from "./api.js";
 import { useLoad } from "./live.js";
 import { loadRunsBackTo } from "./rows.jsx";
-import { compareNames, duration, isFinal, shortJob, some, toneOf } from "./format.js";
+import { compareNames, duration, isFinal, isService, shortJob, some, toneOf } from "./format.js";
 
 const FAILING_JOB_COUNT = 20;
 export const HEALTH_FIELDS = "id,name,state,isolated,accepts_work,clock_trusted,silent_ms,clone_address";
@@ -42,12 +42,14 @@ export function withHealth(members, failures) {
 // Returns the tasks in a response of /v1/runs. A run without tasks counts as one.
 export const tasksOf = (answer) => itemsOf(answer, "run").flatMap((run) => (run.task_count ? run.tasks : run));
 
-// Returns, for each job and node, a failed task of the latest run that succeeded or failed there.
-export function standingFailuresOf(answer) {
+// Returns, for each job and node, a failed task of the latest run that succeeded or failed there. A run of one of the `services`
+// never ends in success, so it counts as one from its start, unless it fails.
+export function standingFailuresOf(answer, services = []) {
+    const isGood = (task) => task.outcome === "ok" || (services.includes(task.job) && task.started_ms);
     const latest = new Map(), hasFailed = (task) => toneOf(task.outcome) === "bad";
     for (const run of itemsOf(answer, "run").reverse()) {
         const tasks = (run.task_count ? run.tasks : [run]).filter((task) => task.node);
-        for (const task of [...tasks.filter(({ outcome }) => outcome === "ok"), ...tasks.filter(hasFailed)]) latest.set(`${task.job} ${task.node}`, task);
+        for (const task of [...tasks.filter(isGood), ...tasks.filter(hasFailed)]) latest.set(`${task.job} ${task.node}`, task);
     }
     return [...latest.values()].filter(hasFailed);
 }
@@ -61,15 +63,16 @@ export const avoidedBy = ({ text_clauses: [clause] }) => (clause?.code.startsWit
 export function useFailures(status) {
     const jobs = useRef([]);
     async function load(signal) {
-        const listed = await ask("/v1/jobs", { failed: true, limit: FAILING_JOB_COUNT, fields: "name,spread,match_count" }, { signal }), failures = [];
+        const listed = await ask("/v1/jobs", { failed: true, limit: FAILING_JOB_COUNT, fields: "name,spread,triggers,match_count" }, { signal }), failures = [];
         jobs.current = itemsOf(listed, "job");
+        const services = jobs.current.filter(isService).map(({ name }) => name);
         for (const { name, spread } of jobs.current) {
             const isWhole = (run) => isFinal(run) && (spread === "one" || run.task_count > 1);
-            failures.push(...standingFailuresOf(await loadRunsBackTo(isWhole, { job: name, fields: "job,node,outcome,task_count,tasks" }, signal)));
+            failures.push(...standingFailuresOf(await loadRunsBackTo(isWhole, { job: name, fields: "job,node,outcome,started,task_count,tasks" }, signal), services));
         }
         return { failures, uncheckedCount: itemsOf(listed, "tally")[0].match_count - jobs.current.length };
     }
-    const on = (kind, run) => kind === "job" || (kind === "run" && run.outcome && (run.outcome !== "ok" || jobs.current.some(({ name }) => name === run.job)));
+    const on = (kind, run) => kind === "job" || (kind === "run" && ((run.outcome ?? "ok") !== "ok" || jobs.current.some(({ name }) => name === run.job)));
     const asked = useLoad("failures", load, { on }), avoided = itemsOf(status.answer, "status").flatMap(({ findings }) => findings.flatMap(avoidedBy));
     return { ...asked, uncheckedCount: asked.answer?.uncheckedCount, failures: [...asked.answer?.failures ?? [], ...avoided] };
 }
