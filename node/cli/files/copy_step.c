@@ -100,7 +100,7 @@ static int put(const char *folder, const char *path, char **words)
         else if ((value = text_after(*words, "--owner=")))
             RETURN_IF_ERROR(copy_step_read_owner(value, options));
         else if ((value = text_after(*words, COPY_STEP_ISSUED)))
-            request_order_set_own(value);
+            request_order_set_own(strcmp(value, request_order_own()) < 0 ? value : NULL);
         else if (strcmp(*words, "--dry-run") == 0)
             options->is_dry = true;
         else if (strcmp(*words, "--json") == 0)

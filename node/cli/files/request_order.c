@@ -14,8 +14,8 @@ static const char *own_time;
 
 void request_order_set_own(const char *time)
 {
-    if (strcmp(time, request_order_own()) < 0)
-        own_time = time;
+
+    own_time = time;
 }
 
 const char *request_order_own(void)
