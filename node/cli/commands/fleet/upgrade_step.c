@@ -364,7 +364,7 @@ static int upgrade(struct step *step)
     char latest[INSTANT_TEXT_SIZE];
     RETURN_IF_ERROR(lock_folder(step));
     if (has_later_upgrade(step, latest)) {
-        print_line("left alone: it has the later upgrade of %s", latest);
+        print_line("left alone: it already has the later upgrade of %s", latest);
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(switch_program(step));

@@ -47,6 +47,9 @@ static int put_job(struct session *session, struct definition job, struct bytes 
     job.fanout = (struct spread){0};
     job.spread = DEFINITION_SPREAD_ALL;
     job.on_lost = DEFINITION_ON_LOST_RERUN;
+    // The step of 1.1 knows no time for this job, so after any earlier upgrade it prints this and exits with
+    // 0.
+    job.failure_pattern = "left alone: it has the later upgrade";
     if (session->view.row) {
         job_view_base(&session->trust, &session->view, &base);
         job_change_set_next(&job, &base, sign_stamp(&session->signer));
