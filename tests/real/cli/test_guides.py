@@ -9,12 +9,13 @@ import unittest
 import fleet
 import fleet_case
 import needs
+import network
 from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
-          "secrets", "streams", "webhooks", "files", "root-keys", "parameters", "each", "chains")
+          "secrets", "streams", "webhooks", "files", "root-keys", "parameters", "each", "chains", "rollouts")
 PROGRAMS = {"fleets": ("uptime",), "secrets": ("openssl",), "webhooks": ("curl", "openssl")}
-TUTORIALS = ("home-lab", "batch-lab", "device-fleet", "pipeline")
+TUTORIALS = ("home-lab", "batch-lab", "pipeline")
 # real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades",
                      "history", "remote")
@@ -40,12 +41,10 @@ class Guides(fleet_case.FleetCase):
         nas = self.fleet.first_node("nas")
         for peer in ("pi1", "pi2"):
             self.fleet.join(peer, nas)
-        for worker, role in (("kiosk1", "kiosk"), ("kiosk2", "spare")):
-            self.fleet.join(worker, nas, "--worker", "--label", f"role={role}")
-        fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 5, 60,
+        fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 60,
                          "all nodes are alive")
         output = "".join(follow(f"docs/tutorials/{name}.md", nas) for name in TUTORIALS)
-        for text in ("notes/today", "results/6/result:10", "Linux", "total: 36"):
+        for text in ("notes/today", "results/6/result:10", "total: 36"):
             self.assertIn(text, output)
 
     def test_readme(self):
@@ -56,11 +55,27 @@ for guide in GUIDES:
     setattr(Guides, f"test_{guide}", lambda self, name=guide: self.follow_guide(name))
 
 
+class Devices(fleet_case.FleetCase):
+    network_kind = network.Namespaces  # all kiosks listen on the same port
+
+    @needs.program("curl")
+    def test_tutorial(self):
+        nas = self.fleet.first_node("nas")
+        nas.run("default-user", fleet.LOGIN)
+        with open(self.fleet.network.hosts(nas.index), "a", encoding="ascii") as hosts:
+            for name, role in (("kiosk1", "kiosk"), ("kiosk2", "spare")):
+                print(self.fleet.join(name, nas, "--worker", "--label", f"role={role}").address, name, file=hosts)
+        fleet.wait_until(lambda: nas.status()["members"]["alive"] == 3, 60, "all nodes are alive")
+        output = follow("docs/tutorials/device-fleet.md", nas)
+        for text in ("Linux", "returned error: 500", "was rejected: v1 on 2", "Soup of the day\n" * 2):
+            self.assertIn(text, output)
+
+
 class Documents(unittest.TestCase):
     def test_every_guide_with_commands_is_tested(self):
         for path in glob.glob("docs/*/*.md", root_dir=fleet.ROOT):
             if any(language == "sh" for language, _ in blocks_of(path)):
-                self.assertIn(os.path.basename(path).removesuffix(".md"), TUTORIALS + GUIDES + COVERED_ELSEWHERE)
+                self.assertIn(os.path.basename(path).removesuffix(".md"), (*TUTORIALS, "device-fleet", *GUIDES, *COVERED_ELSEWHERE))
 
     def test_links_resolve(self):
         for path in documents():

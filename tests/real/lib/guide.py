@@ -1,7 +1,7 @@
 # guide.py - runs the code blocks of a document as a reader would.
 #
 # Every line of a ```sh block must exit 0, or N if its comment is "exits N" or starts with "exits N;".
-# A ```yaml, ```crontab, ```sql, ```snakemake or ```bash block whose first line is a comment with a file name is written to that file.
+# A ```yaml, ```crontab, ```sql, ```snakemake, ```python or ```bash block whose first line is a comment with a file name is written to that file.
 # A block that cannot run here is preceded by "<!-- not run by the guide test: REASON -->".
 import os
 import pwd
@@ -43,7 +43,7 @@ def follow(path, node, heading=None):
             body = re.sub(r"(--user |user: )root", rf"\g<1>{pwd.getpwuid(os.geteuid()).pw_name}", body)
         if language == "sh":
             outputs += [run_line(line, node, folder) for line in body.splitlines()]
-        elif language in ("yaml", "crontab", "sql", "bash", "snakemake"):
+        elif language in ("yaml", "crontab", "sql", "bash", "snakemake", "python"):
             with open(os.path.join(folder, body.split()[1]), "w", encoding="utf-8") as file:
                 file.write(body)
     assert outputs, f"{path} has no commands"
@@ -57,7 +57,7 @@ def run_line(line, node, folder):
     expected = re.search(r"# exits (\d+)(;|$)", line)
     # Output goes to a file because a command started in the background would keep a pipe open.
     with tempfile.TemporaryFile("w+") as output:
-        status = subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=folder, env=environment, check=False,
+        status = subprocess.run([*node.prefix, "bash", "-o", "pipefail", "-c", line], cwd=folder, env=environment, check=False,
                                 stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                                 timeout=120 * fleet.PATIENCE).returncode
         output.seek(0)
