@@ -14,7 +14,8 @@ import needs
 
 FLEETS = {"busy": ["--nodes", "5", "--nat", "1"],
           "quiet": ["--nodes", "7", "--nat", "2", "--faults", "switch_off", "power_cut"],
-          "backlog": ["--nodes", "7", "--minutes", "1", "--faults", "site_power_cut"]}
+          "backlog": ["--nodes", "7", "--minutes", "1", "--faults", "site_power_cut"],
+          "releases": ["--nodes", "6", "--minutes", "1", "--faults", "owner_dies"]}
 
 
 def first_execution(evidence, job):
@@ -22,7 +23,7 @@ def first_execution(evidence, job):
 
 
 @needs.namespaces
-@needs.program("nft")
+@needs.program("nft", "curl")
 class Chaos(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -34,6 +35,8 @@ class Chaos(unittest.TestCase):
                 cls.original = json.load(file)
             with open(os.path.join(folder, "backlog", "evidence.json"), encoding="utf-8") as file:
                 cls.original["backlog"] = json.load(file)["backlog"]
+            with open(os.path.join(folder, "releases", "evidence.json"), encoding="utf-8") as file:
+                cls.original.update((key, value) for key, value in json.load(file).items() if key in ("releases", "surveys"))
 
     def setUp(self):
         self.evidence = copy.deepcopy(self.original)
@@ -137,6 +140,10 @@ class Chaos(unittest.TestCase):
         self.check_found(chaos_rules.wrong_files, lambda: transfer.update(hash=""))
         self.check_found(chaos_rules.lost_transfers, transfer["seen"].clear)
         self.check_found(chaos_rules.unstopped_upgrades, lambda: self.evidence["upgrades"][0].append("failed"))
+
+    def test_a_bad_version_that_spreads_or_stays_is_found(self):
+        self.check_found(chaos_rules.escaped_releases, lambda: chaos_rules.bad_releases(self.evidence)[0].update(allowed=0))
+        self.check_found(chaos_rules.wrong_versions, lambda: self.evidence["surveys"][-1]["served"].update(n4=None))
 
     def test_a_job_that_never_ran_is_found(self):
         self.check_found(chaos_rules.jobs_never_run, lambda: self.forget("voted-request"))

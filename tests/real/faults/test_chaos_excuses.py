@@ -30,7 +30,7 @@ def evidence(job=(), **facts):
     view = {"rows": {"job": [row]}, "duplicates": [], "logs": {}, "problems": [], "incomplete": []}
     return {"nodes": list("abc"), "voters": list("abc"), "begin": DUE - 10, "end": DUE + 10, "jobs": {"job": dict(job)},
             "views": {"a": view}, "faults": [], "executions": [], "requests": [], "transfers": [], "upgrades": [], "memory": [],
-            "backlog": [], **facts}
+            "backlog": [], "releases": [], "surveys": [], **facts}
 
 
 def faulty(**facts):

@@ -6,6 +6,7 @@ dependent jobs, and is left alone between faults until its links have closed. Bo
 A fleet with services has two workers, and must run exactly one copy of each service 15 s after each heal.
 A fleet with workers has three peers, runs its jobs and services on the other nodes, and changes their labels.
 A fleet with a backlog has the same layout. Batches and webhook requests wait there while whole sites lose power.
+A fleet with releases has it too. Each fault meets the rollouts of a good and a bad version of an HTTP service.
 Without --load, one fleet of each kind runs, side by side. Needs root.
 Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
 """
@@ -30,17 +31,20 @@ import released
 from chaos_backlog import Backlog
 from chaos_excuses import Excuse
 from chaos_network import FilteredNetwork
+from chaos_releases import Releases
 from chaos_transfers import Transfers
 from chaos_workload import Workload, read_witness
 from fleet import DONE, PATIENCE, Fleet, wait_until
 
 FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45], "services": [6, 15, 15, 30], "workers": [6, 15, 30, 30],
-                 "backlog": [8, 25, 25, 40]}
+                 "backlog": [8, 25, 25, 40], "releases": [2, 12, 25, 40]}
 # Links close after 60 idle seconds.
-PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50], "workers": [1, 10], "backlog": [1]}
+PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50], "workers": [1, 10], "backlog": [1],
+                 "releases": [1]}
 DEFAULT_FLEETS = [["--load", "busy", "--nodes", "5", "--nat", "1"], ["--load", "quiet", "--nodes", "10", "--nat", "3"],
                   ["--load", "services", "--nodes", "7"], ["--load", "workers", "--nodes", "7", "--nat", "4"],
-                  ["--load", "backlog", "--nodes", "7", "--nat", "2"]]
+                  ["--load", "backlog", "--nodes", "7", "--nat", "2"], ["--load", "releases", "--nodes", "7", "--nat", "2"]]
+UNMIXED_LOADS = ("backlog", "releases")  # older versions give such work up, and run no checks
 REQUEST_INTERVAL_MIN_S = 65  # events start a job at most 60 times an hour
 STALL_S = 1
 LOG_SAMPLE_COUNT = 20
@@ -56,12 +60,13 @@ class Chaos:
         self.workload = Workload(self.fleet, random.Random(seed))
         self.transfers = Transfers(self.fleet, random.Random(seed))
         self.backlog = Backlog(self.fleet)
+        self.releases = Releases(self.fleet)
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
         # 1.0 transfers no files, and no worker attaches beside a peer of that version.
         self.has_1_0 = old_binary and released.version_of(old_binary).startswith("1.0.")
         self.faults, self.memory, self.crashes, self.censuses = [], [], [], []
-        self.peer_count = {"services": max(4, node_count - 2), "workers": 3, "backlog": 3}.get(load, node_count)
+        self.peer_count = {"services": max(4, node_count - 2), "workers": 3, "backlog": 3, "releases": 3}.get(load, node_count)
         self.first_voters = ["n2", "n3", f"n{self.peer_count}" if self.peer_count > 3 else "n1"]
         self.begin = self.end = None
         self.done = threading.Event()
@@ -99,6 +104,8 @@ class Chaos:
         elif self.load == "workers":
             self.workload.add_services(self.peers)
             self.workload.add_worker_jobs(first, [node.name for node in self.nodes[self.peer_count:]])
+        elif self.load == "releases":
+            self.releases.start(self.peers, self.nodes[self.peer_count:])
         elif self.load != "backlog":
             self.workload.add_standing_jobs(self.load == "busy")
         threading.Thread(target=self._watch_machine, daemon=True).start()
@@ -154,6 +161,9 @@ class Chaos:
             send_files()
             if self.load == "backlog":
                 self.backlog.send()
+            if self.load == "releases":
+                self.releases.send()
+                time.sleep(self.rng.choice([0, 0, 2, 7, 10]))  # before the first stage, within it, or at its end
             time.sleep(self.transfers.rng.uniform(0, 0.5))  # so that some faults hit the transfer
             active = [self._inject(fault) for fault in faults]
             wait(self.rng.choice(FAULT_SECONDS[self.load]), [name for record, _ in active for name in record["disabled"]])
@@ -161,11 +171,13 @@ class Chaos:
                 undo()
                 self.faults.append({**record, "end": time.time()})
             self.backlog.drain()
+            self.releases.survey()
             if self.workload.services:
                 time.sleep(chaos_rules.SETTLE_S + max(map(chaos_rules.NOTICE_S.get, self.profiles.values())))
                 self.censuses.append({"at": time.time(), "copies": self.workload.find_copies()})
             wait(self.rng.choice(PAUSE_SECONDS[self.load]))
         self.backlog.dismiss_losses()
+        self.releases.replace_rejected()
         self.end = time.time()
 
     def _view(self, node, logged_runs):
@@ -204,7 +216,7 @@ class Chaos:
         return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
                 "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs, "voters": self.first_voters,
                 "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles,
-                "censuses": self.censuses, "backlog": self.backlog.evidence(), **transfers}
+                "censuses": self.censuses, "backlog": self.backlog.evidence(), **transfers, **self.releases.evidence()}
 
     def evidence(self):
         """Lets the fleet heal and returns the evidence. Asks again while there are violations that time can mend."""
@@ -262,7 +274,7 @@ def parse_options():
 def run_default_fleets(seed, is_mixed):
     """Runs each default fleet in a process of its own, which cleans up when it is terminated."""
     children = [subprocess.Popen([sys.executable, "-B", *sys.argv, "--seed", str(seed), *fleet], start_new_session=True)
-                for fleet in DEFAULT_FLEETS if not (is_mixed and "backlog" in fleet)]  # older versions give such work up
+                for fleet in DEFAULT_FLEETS if not (is_mixed and fleet[1] in UNMIXED_LOADS)]
     try:
         return int(any([child.wait() for child in children]))
     finally:
@@ -273,7 +285,7 @@ def run_default_fleets(seed, is_mixed):
 
 def main():
     options = parse_options()
-    for need in needs.namespaces, needs.program("nft"):
+    for need in needs.namespaces, needs.program("nft", "curl"):
         if not need.is_met():
             print(f"skipped: chaos: {need.reason}")
             return 77

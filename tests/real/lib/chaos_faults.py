@@ -194,6 +194,14 @@ def peers_die(fleet, _rng):
     return names, lambda: [fleet.nodes[name].start() for name in names]
 
 
+def owner_dies(fleet, rng):
+    """Cuts the power of a job's first replica, which decides its rollout. If that is always the first node, another peer dies."""
+    first = fleet.nodes["n1"]
+    owners = {first.ask("owner", job["name"], status=None)["replicas"][0] for job in first.ask("jobs", status=None)}
+    peers = of_role(fleet, "peer")[1:]
+    return cut_site(fleet, rng, [rng.choice([name for name in peers if name in owners] or peers)], [0])
+
+
 def cut_site(fleet, rng, names, gaps_s):
     """Cuts the power of these nodes, one of `gaps_s` apart. They return in another order, some seconds apart.
     Their ports are silent meanwhile, because a closed port would announce each death at once."""
@@ -224,14 +232,17 @@ SITE_FAULTS = [site_power_cut, batteries_run_out]
 WORKER_FAULTS = [relabel, peers_die]
 CONDITIONS = [firewall, star, missing_link, one_way_link, two_halves, no_udp, loss]
 PARTITIONS = [partition, switch_off, deaf, no_tcp]
-PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters, *WORKER_FAULTS, *SITE_FAULTS]
+PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters, owner_dies,
+                  *WORKER_FAULTS, *SITE_FAULTS]
 BY_NAME = {fault.__name__: fault for fault in CONDITIONS + PARTITIONS + PROCESS_FAULTS}
 
 
 def suits(fault, load):
     if load == "backlog":
         return fault in (*SITE_FAULTS, power_cut, reboot, peers_die)
-    return fault not in SITE_FAULTS and (load == "workers" or fault not in WORKER_FAULTS)
+    if load == "releases":
+        return fault in (partition, switch_off, deaf, power_cut, reboot, network_process_crash, owner_dies, peers_die, site_power_cut)
+    return fault not in (*SITE_FAULTS, owner_dies) and (load == "workers" or fault not in WORKER_FAULTS)
 
 
 def draw(names, rng):

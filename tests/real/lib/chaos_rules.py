@@ -15,6 +15,8 @@
 #   transfers    [{at, hash, seen: [node, the hash that its command saw]}]
 #   upgrades     for each upgrade to a program that exits at once, the states of its nodes
 #   backlog      [{job, token, is_serial, may_repeat, starts, ends: line numbers in the witness}], in the order of acceptance
+#   releases     [{job, kind, at, allowed: size of the first stage, nodes: those that have ever started it}]
+#   surveys      [{job, at, has_ended, good, served: {node: number or None}}], after each heal; numbers are indexes of releases
 #   memory       [{at, bytes}]: private memory of the first node's agent
 #
 # For each violation, a rule yields either a message or the Excuse that covers it.
@@ -430,9 +432,31 @@ def overtaken_requests(evidence):
             yield f"{old['job']} ran {new['token']} before {old['token']}"
 
 
+def bad_releases(evidence):
+    return [release for release in evidence["releases"] if release["kind"] != "good"]
+
+
+def escaped_releases(evidence):
+    """A bad version starts on no more devices than the first stage has, even one after another. No fault excuses it."""
+    for release in bad_releases(evidence):
+        if len(release["nodes"]) > release["allowed"]:
+            yield f"the {release['kind']} {release['job']} of {history.text_of(round(release['at'] * 1000))} ran on {' '.join(release['nodes'])}"
+
+
+def wrong_versions(evidence):
+    """After each heal the rollout ends, and every device serves the newest good version."""
+    for survey in evidence["surveys"]:
+        title = f"{survey['job']} at {history.text_of(round(survey['at'] * 1000))}"
+        if not survey["has_ended"]:
+            yield f"{title}: the rollout has not ended"
+        yield from (f"{title}: {node} serves release {number}, not {survey['good']}"
+                    for node, number in survey["served"].items() if number != survey["good"])
+
+
 RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
          second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors, wrong_copies,
-         misplaced_runs, wrong_views, wrong_files, lost_transfers, unstopped_upgrades, abandoned_work, overtaken_requests]
+         misplaced_runs, wrong_views, wrong_files, lost_transfers, unstopped_upgrades, abandoned_work, overtaken_requests,
+         escaped_releases, wrong_versions]
 MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views", "lost_transfers", "abandoned_work"]
 
 
@@ -466,4 +490,6 @@ def summary(evidence):
             f"{sum(is_settled for *_, is_settled in minority_runs(evidence))} ordinary runs required in a minority"
             f"\n  files: {len(evidence['transfers'])} transfers, {sum(len(item['seen']) for item in evidence['transfers'])} copies seen, "
             f"{len(evidence['upgrades'])} faulty upgrades"
+            f"\n  releases: {len(evidence['releases'])}, of which {len(bad_releases(evidence))} bad ones reached "
+            f"{sum(len(release['nodes']) for release in bad_releases(evidence))} devices in all"
             f"\n  backlog: {len(evidence['backlog'])} tasks and requests, {sum(len(item['starts']) for item in evidence['backlog'])} starts")
