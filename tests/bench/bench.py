@@ -43,6 +43,7 @@ import packing  # noqa: E402
 import processes  # noqa: E402
 import queries  # noqa: E402
 import regression  # noqa: E402
+import rollouts  # noqa: E402
 import serf  # noqa: E402
 import scale  # noqa: E402
 import serving  # noqa: E402
@@ -321,7 +322,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
          "copy-tree": copies.measure_tree, "copy-file": copies.measure_file,
          "events": events.measure, "files": files.measure, "pack": packing.measure, "file-memory": files.measure_memory,
-         "attach": attach.measure,
+         "attach": attach.measure, "downtime": rollouts.measure_downtime, "rolling": rollouts.measure_stages,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size, "mass-exec": workers.measure_exec, "silent-exec": workers.measure_silence,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
