@@ -4,6 +4,7 @@ import pathlib
 import socket
 import subprocess
 import sys
+import time
 import urllib.request
 
 import fleet
@@ -129,6 +130,63 @@ class Releases(fleet_case.FleetCase):
         self.hub.add("app", "--restart", "always", "--spread", "all", "--shell", "sleep 600")
         self.assertIn("upgrade: old", self.hub.run("set", "app", "--rolling", "1", status=FAILED).stderr)
         self.assertIn("fails: old", self.hub.run("set", "app", "--env", "V=2").stderr)
+
+
+@suite.slow
+class MixedFleets(fleet_case.FleetCase):
+    """Edits of a service on all workers. No peer runs it, which saves their trials."""
+
+    def starts(self, name):
+        path = pathlib.Path(self.fleet.path(f"{name}.{self.job}"))
+        return path.read_text().split() if path.exists() else []
+
+    def wait_all_run(self, version):
+        for name in "ab":
+            fleet.wait_until(lambda: self.starts(name)[-1:] == [version], 90, f"{name} runs {version}")
+
+    def add_service(self, peer, first_replica, binary_of_a=None):
+        """Starts the workers a and b, and version 1 on them. The job's name decides which replica is first."""
+        for name, binary in ("a", binary_of_a), ("b", None):
+            self.fleet.join(name, peer, "--worker", "--label", "role=device", binary=binary)
+        fleet.wait_until(lambda: peer.status()["members"]["alive"] == len(self.fleet.nodes), 60, "all nodes are online")
+        for job in map("app-{}".format, range(30)):
+            peer.add(job, "--restart", "always", "--spread", "all", "--workers", "--where", "role=device", "--env", "V=1", "--shell",
+                     f"echo $V >>{self.fleet.folder}/$KATYDID_NODE.{job}; test $V != bad && exec sleep infinity")
+            if peer.ask("owner", job)["replicas"][0] == first_replica:
+                break
+            peer.run("rm", job)
+        self.job = job
+        self.wait_all_run("1")
+
+    def edit_twice(self, peer):
+        """Makes a bad edit and then a good one. Returns the workers that have started the bad one."""
+        peer.run("set", self.job, "--env", "V=bad")
+        fleet.wait_until(lambda: "bad" in self.starts("a") + self.starts("b"), 60, "a worker tries the bad version")
+        time.sleep(15)  # longer than a trial, and than any peer waits for reports
+        peer.run("set", self.job, "--env", "V=2")
+        self.wait_all_run("2")
+        return [name for name in "ab" if "bad" in self.starts(name)]
+
+    def test_new_workers_take_turns_under_an_old_peer(self):
+        peer = self.fleet.first_node("old", binary=released.binary("1.1.0"))
+        self.add_service(peer, "old")
+        self.assertEqual(len(self.edit_twice(peer)), 1)
+
+    def check_old_worker_is_spared(self, first_replica):
+        peer, old = self.fleet.first_node("new"), released.binary("1.1.0")
+        self.fleet.join("old", peer, binary=old)
+        self.add_service(peer, first_replica, binary_of_a=old)
+        peer.run("set", self.job, "--wait")
+        self.edit_twice(peer)
+        self.assertEqual([self.starts("a"), self.starts("b")], [["1", "2"], ["1", "bad", "1", "2"]])
+
+    @released.may_join
+    def test_a_new_peer_spares_an_old_worker(self):
+        self.check_old_worker_is_spared("new")
+
+    @released.may_join
+    def test_an_old_peer_spares_an_old_worker(self):
+        self.check_old_worker_is_spared("old")
 
 
 if __name__ == "__main__":

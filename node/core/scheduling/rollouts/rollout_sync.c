@@ -27,6 +27,15 @@ bool rollout_sync_is_partner(const struct schedule *schedule, const struct direc
            !fleet_is_obsolete(fleet, node) && !fleet_lacks_feature(fleet, &node->id, FEATURES_ROLLOUTS);
 }
 
+bool rollout_sync_has_only_old_peers(const struct schedule *schedule)
+{
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_peer(&schedule->self->directory, node));)
+        if (rollout_sync_is_partner(schedule, node))
+            return false;
+    return true;
+}
+
 static struct rollout_partner *get_partner(const struct schedule *schedule, struct job_rollout *rollout,
                                            const struct node_id *node)
 {

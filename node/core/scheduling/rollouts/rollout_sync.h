@@ -17,6 +17,7 @@ struct schedule;
 
 // Returns true for a peer that stores rollouts, online or not. `node` may be NULL.
 bool rollout_sync_is_partner(const struct schedule *schedule, const struct directory_node *node);
+bool rollout_sync_has_only_old_peers(const struct schedule *schedule); // none of them stores rollouts
 // Sends the online peers what they lack. Returns the serial up to which a majority has the record, or 0 if
 // none has answered or is online. Lowers the monotonic time `*next_ms` to that of the next resend.
 uint64_t rollout_sync_send(struct schedule *schedule, struct job *job, uint64_t *next_ms);

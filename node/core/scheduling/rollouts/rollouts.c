@@ -12,6 +12,7 @@
 #include "node/core/scheduling/rollouts/rollout_arbiter.h"
 #include "node/core/scheduling/rollouts/rollout_sync.h"
 #include "node/core/scheduling/rollouts/rollout_trial.h"
+#include "node/core/scheduling/scheduler/live_run_reports.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/base/backoff.h"
 #include "proto/record/definition.h"
@@ -181,15 +182,6 @@ static bool find_arbiter(struct schedule *schedule, const struct job *job, struc
     return false;
 }
 
-static bool has_only_old_peers(const struct schedule *schedule)
-{
-    for (const struct directory_node *node = NULL;
-         (node = directory_next_peer(&schedule->self->directory, node));)
-        if (rollout_sync_is_partner(schedule, node))
-            return false;
-    return true;
-}
-
 // Asks a random online peer for the fallback's record, which no sync brings. A worker asks its own peer, and
 // gets only a version that selects it.
 static void fetch_fallback(struct schedule *schedule, struct job *job)
@@ -249,8 +241,9 @@ static void review(void *context, struct timeout *timer)
     const bool has_arbiter = find_arbiter(schedule, job, &arbiter);
     if (jobs_runs_on(schedule->jobs, job, &self->id)) {
         wake(schedule, job, trial_review(schedule, job));
-        if (!has_arbiter && has_only_old_peers(schedule))
-            trial_on_answer(schedule, job, true);
+        if (!has_arbiter && rollout_sync_has_only_old_peers(schedule))
+            trial_on_answer(schedule, job, !job->spec.is_service); // a service's turn comes as a stop order
+        live_reports_review(schedule, job);
         const struct rollout_version *choice = rollout_choose(schedule->jobs, job);
         if (choice != job->rollout->choice)
             schedule_job(schedule, job);

@@ -12,6 +12,8 @@
 #include "node/core/jobs/job/services.h"
 #include "node/core/jobs/job/worker_scope.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/rollouts/rollout_sync.h"
+#include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/base/backoff.h"
 #include "proto/record/transient_job.h"
@@ -51,6 +53,25 @@ static struct owner_rank find_receivers(struct schedule *schedule, const struct 
     return receivers;
 }
 
+// Returns this node's part in a rollout as an arbiter of 1.1 understands it. That restarts one outdated node
+// at a time, and none while any is updating.
+static enum live_run_state find_update_state(struct schedule *schedule, struct job *job)
+{
+    if (!job->spec.is_service || !job->spec.is_per_node ||
+        !jobs_runs_on(schedule->jobs, job, &schedule->self->id) || !rollout_follow(schedule->jobs, job))
+        return LIVE_RUN_NONE;
+    const struct job_rollout *rollout = job->rollout;
+    const enum rollout_phase phase = rollout->own.phase;
+    const bool is_pending = phase >= ROLLOUT_PREPARING && phase != ROLLOUT_COMMITTED;
+    if (rollout_sync_has_only_old_peers(schedule) && phase <= ROLLOUT_READY)
+        return phase == ROLLOUT_READY ? LIVE_RUN_OUTDATED : LIVE_RUN_NONE;
+    if (rollout->record.outcome == ROLLOUT_OPEN ? !is_pending : rollout->record.outcome == ROLLOUT_SUCCEEDED)
+        return LIVE_RUN_NONE;
+    const struct owner_rank receivers = find_receivers(schedule, job);
+    return fleet_lacks_feature(schedule->fleet, &receivers.nodes[0], FEATURES_ROLLOUTS) ? LIVE_RUN_UPDATING
+                                                                                        : LIVE_RUN_NONE;
+}
+
 // --- messages ---
 
 static void obey(struct schedule *schedule, struct job *job, const struct node_id *from,
@@ -58,11 +79,14 @@ static void obey(struct schedule *schedule, struct job *job, const struct node_i
 {
     const struct owner_rank receivers = find_receivers(schedule, job);
     struct run *run = runs_find(schedule->runs, &report->run);
-    if (!run || !run->is_service || !job->live || !node_id_equal(from, &receivers.nodes[0]) ||
+    if (!job->live || !node_id_equal(from, &receivers.nodes[0]) ||
         !run_id_equal(&report->run, &job->live->reporter.sent.run) ||
         report->state != job->live->reporter.sent.state)
         return;
-    runs_stop_service(schedule->runs, run, REASON_CONST(SERVICE_SUPERSEDED));
+    if (report->state == LIVE_RUN_OUTDATED && find_update_state(schedule, job) == LIVE_RUN_OUTDATED)
+        trial_on_answer(schedule, job, true);
+    else if (run && run->is_service)
+        runs_stop_service(schedule->runs, run, REASON_CONST(SERVICE_SUPERSEDED));
 }
 
 static void handle(struct schedule *schedule, struct job *job, const struct node_id *from,
@@ -182,6 +206,10 @@ static void report(struct schedule *schedule, struct job *job, const struct owne
             run->stop_reason || run->incarnation != job->incarnation ? LIVE_RUN_STOPPING : LIVE_RUN_RUNNING;
     else
         message.report = (struct live_run_report){.node = schedule->self->id};
+    if (job->spec.is_per_node) {
+        message.report.state = find_update_state(schedule, job);
+        message.report.revised_ms = services_revised_ms(schedule->jobs, job);
+    }
     const bool has_report = message.report.state || reporter->next_ms;
     if (has_report) {
         send_report(schedule, job, receivers, message);
@@ -231,7 +259,7 @@ void live_reports_review(struct schedule *schedule, struct job *job)
 {
     if (!job->row)
         return;
-    if (job->spec.is_service ? job->run_count && !job->spec.is_per_node
+    if (job->spec.is_service ? (job->run_count && !job->spec.is_per_node) || find_update_state(schedule, job)
                              : job->run_count && !jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
                                    can_overlap(schedule, job))
         begin_reports(schedule, job);
