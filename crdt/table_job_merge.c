@@ -500,6 +500,15 @@ const struct table_record *table_job_last_good(const struct table_job *job)
     return record && !table_record_is_denied(record) ? record : NULL;
 }
 
+bool table_job_moves_last_good(const struct table_record *record)
+{
+    if (!table_job_is_last_good(record) || table_record_is_denied(record) ||
+        !table_job_is_runnable(record->job))
+        return false;
+    const struct node_id own = table_record_signer(record), other = table_record_signer(record->job->active);
+    return node_id_equal(&own, &other);
+}
+
 const struct table_record *table_job_outline(const struct table_job *job)
 {
     const struct table_record *outline = find_first(job, TABLE_RECORD_OUTLINE);

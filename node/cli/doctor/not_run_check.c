@@ -24,6 +24,8 @@ static bool is_rate_limited(const char *problem)
 // Returns what the problem means for the job, such as "will not run".
 static const char *effect_of(const char *problem, bool is_plural)
 {
+    if (reason_code(problem) >= REASON_RELEASE_REJECTED && reason_code(problem) <= REASON_RELEASE_NODE_SILENT)
+        return is_plural ? "are not rolled out" : "is not rolled out";
     if (reason_code(problem) == REASON_OVERDUE)
         return is_plural ? "need attention" : "needs attention";
     if (reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))

@@ -84,9 +84,11 @@ static struct hash hash_ensured(struct definition job)
 void job_change_judge_base(struct job_change_base *base, const struct control_rollout *rollout,
                            const struct node_id *denied)
 {
-    // A first version need not have succeeded, because there is no better one.
+    // A first version need not have succeeded, because there is no better one. With stages or a check, it
+    // must have passed somewhere.
     const bool is_only =
-        hash_is_zero(&base->definition->fallback) && (rollout->ok_count || !rollout->failed_count);
+        hash_is_zero(&base->definition->fallback) &&
+        (rollout->ok_count || !(rollout->failed_count || definition_needs_rollouts(base->definition)));
     base->is_rejected = rollout->state == CONTROL_ROLLOUT_REJECTED;
     base->is_good = !denied && !base->is_rejected &&
                     (rollout->is_proven || is_only || rollout->state == CONTROL_ROLLOUT_NONE);

@@ -241,6 +241,9 @@ static int check_rollout(const struct session *session, const struct definition 
 {
     CLEANUP(buffer_deinit) struct buffer names = {0};
     const bool is_needed = definition_needs_rollouts(definition);
+    if (definition_is_service(definition) && definition->version > 1 &&
+        definition->release == definition->stamp && hash_is_zero(&definition->fallback))
+        print_notice("%s: if this version fails, there is none to go back to", definition->name);
     for (const struct control_member *node = nodes->members; node < nodes->members + nodes->count; node++)
         if (!node->has_unknown_features && !features_has(&node->features, FEATURES_ROLLOUTS) &&
             (is_needed ? !node->is_worker : demand_may_run(&session->signer, definition, node)))

@@ -272,7 +272,10 @@ static int verify_task(struct check *check)
 static int rule_target(struct check *check)
 {
     const struct definition *definition = &check->definition;
-    int outcome = verify_placement(check, definition);
+    // See table_job_moves_last_good().
+    const bool is_moved = check->current_entry && hash_equal(&check->current.fallback, &check->entry->id) &&
+                          node_id_equal(&check->current_entry->signer, &check->entry->signer);
+    int outcome = is_moved ? 0 : verify_placement(check, definition);
     if (!outcome && check->current_entry)
         outcome = verify_placement(check, &check->current);
     if (outcome)

@@ -198,6 +198,18 @@ class Upgrade(fleet_case.FleetCase):
         wait_until(lambda: len(one.ended("katydid-upgrade", "ok")) == 2, 120, "both have run the job")
         self.assertEqual((version_of(late), marks.read_text(), one.status()["problems"]), (NEW, "one\nlate\n", []))
 
+    def test_a_later_node_that_1_1_has_upgraded_before_is_reported(self):
+        one = self.fleet.first_node("one", old := released.binary("1.1.0"))
+        one.binary = fleet.BINARY
+        one.run("upgrade", self.release())
+        late = self.fleet.join("late", one, "--worker", start=False, binary=old)
+        Path(late.directory, "bin").mkdir(0o755)
+        Path(late.directory, "bin/upgrade.lock").write_text("2026-01-01T00:00:00Z")
+        late.start()
+        wait_until(lambda: one.ended("katydid-upgrade", "failed"), 120, "the job fails there")
+        one.run("run", "katydid-upgrade", "--on", "late", "--wait")
+        self.assertEqual(version_of(late), NEW)
+
     def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):
         one = self.fleet.first_node()
         command = self.begin_trial(one, one, MIGRATES)

@@ -105,6 +105,49 @@ class Releases(fleet_case.FleetCase):
         self.hub.run("set", "app", "--env", "V=4")
         self.expect(fallback_version=3)
 
+    def test_no_run_secret_or_revert_brings_a_rejected_version_back(self):
+        self.hub.run("secret", "set", "key", stdin="first")
+        self.hub.add("app", "--ensure", "--rollback", "--secret", "KEY=key", "--shell", "true", "--wait")
+        self.hub.run("set", "app", "--shell", "echo broken; false", "--wait", status=FAILED)
+        self.assertIn("--again", self.hub.run("run", "app", status=FAILED).stderr)
+        self.hub.run("secret", "set", "key", stdin="second")
+        fleet.wait_until(lambda: len(self.hub.ended("app", "ok")) >= 3, 60, "the good version has the secret")
+        self.assertEqual(len(self.hub.ended("app", "failed")), 1)
+        self.hub.run("set", "app", "--shell", ":", "--wait")
+        self.assertNotIn("broken", self.hub.run("revert", "app", "--print").stdout)
+
+    def test_a_first_version_on_trial_is_no_fallback(self):
+        self.hub.add("app", "--restart", "always", "--check", "false", "--check-within", "10m", "--shell", "sleep 600")
+        self.assertIn("none to go back to", self.hub.run("set", "app", "--env", "V=2").stderr)
+
+    def test_blocked_nodes_keep_a_rollout_from_succeeding(self):
+        self.fleet.join("pi", self.hub, "--worker")
+        self.hub.run("secret", "set", "key", stdin="only for peers")
+        self.hub.add("app", "--ensure", "--workers", "--rolling", "2", "--shell", "true", "--wait")
+        self.assertIn("pi (on v1) is blocked", self.hub.run("set", "app", "--secret", "KEY=key", "--wait", status=FAILED).stderr)
+
+    @suite.slow
+    def test_a_revert_checks_a_node_that_has_only_fallen_back(self):
+        self.hub.add("app", "--restart", "always", "--spread", "all", "--workers", "--check", "test $KATYDID_NODE = hub",
+                     "--check-within", "5s", "--shell", "sleep 600", "--wait")
+        self.hub.run("set", "app", "--shell", "false", "--wait", status=FAILED)
+        self.fleet.join("pi", self.hub, "--worker")
+        fleet.wait_until(lambda: self.rollout()["summary"] == "v1 on 2", 60, "pi runs the last good version")
+        self.assertRegex(self.hub.run("revert", "app", "--wait", status=FAILED).stderr, "pi .* failed: its check")
+
+    @suite.slow
+    def test_a_bad_secret_brings_no_old_version_to_a_new_node(self):
+        pi, starts = self.fleet.join("pi", self.hub), pathlib.Path(self.fleet.path("pi.starts"))
+        pi.run("drain")
+        self.hub.run("secret", "set", "key", stdin="good")
+        self.hub.add("app", "--restart", "always", "--spread", "all", "--secret", "KEY=key", "--env", "V=1",
+                     "--shell", f"echo $V >> {starts.parent}/$KATYDID_NODE.starts; test $KEY = good && sleep 600")
+        self.hub.run("set", "app", "--env", "V=2", "--wait")
+        self.hub.run("secret", "set", "key", stdin="wrong")
+        fleet.wait_until(lambda: self.rollout(pi)["state"] == "halted", 60, "the secret has failed")
+        pi.run("drain", "--undo")
+        self.assertEqual(fleet.wait_until(lambda: starts.exists() and starts.read_text().split(), 60, "pi starts")[0], "2")
+
     def test_another_edit_ends_the_wait(self):
         self.hub.add("app", "--ensure", "--shell", "sleep 600")
         with subprocess.Popen(self.hub.command("set", "app", "--env", "V=2", "--wait"), env=self.fleet.environment, text=True,

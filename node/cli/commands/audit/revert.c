@@ -15,7 +15,7 @@
 enum { RECORD_DIGIT_COUNT_MIN = 8 };
 
 // `wanted` is a version or the start of a record's id. Without it, the last edit or the deletion is undone,
-// or all edits since the last good version if the release was rejected.
+// or all edits since the last good version if the last began a release, or that was rejected.
 static bool is_meant(const struct job_view *present, const struct change *change, const char *wanted)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -32,7 +32,8 @@ static bool is_meant(const struct job_view *present, const struct change *change
     if (!present->row)
         return true;
     const bool went_back =
-        present->row->rollout.state == CONTROL_ROLLOUT_REJECTED && !hash_is_zero(&now->fallback);
+        (present->row->rollout.state == CONTROL_ROLLOUT_REJECTED || now->release == now->stamp) &&
+        !hash_is_zero(&now->fallback);
     return hash_equal(&change->id.hash, went_back ? &now->fallback : &now->edited_from);
 }
 

@@ -210,6 +210,10 @@ int run_request_prepare(const struct command_line *line, struct session *session
                              job);
     if (session->view.row->paused)
         return print_failure("%s is paused; run `katydid resume %s` first", job, job);
+    if (session->view.row->rollout.state == CONTROL_ROLLOUT_REJECTED)
+        return print_failure("this version of %s was rejected; fix the job, or roll it out once more with "
+                             "`katydid set %s --again`",
+                             job, job);
     if (command_line_has(line, "chain"))
         RETURN_IF_ERROR(run_chain_check(&session->client));
     *ret_request = run_request_new(RUN_REQUEST_RUN, session->view.job,

@@ -54,8 +54,11 @@ static void read_versions(const struct jobs *jobs, const struct job *job, struct
     rollout->current = version_of(jobs, job->row->active, current);
     rollout->fallback = is_valid ? version_of(jobs, record, &fallback) : (struct rollout_version){0};
     rollout->names_fallback = !hash_is_zero(&current->fallback);
-    rollout->fallback_selects_self = is_valid && node && directory_node_is_selected(node, &fallback) &&
-                                     !secret_find_missing(&self->table, &fallback, &self->id);
+    rollout->fallback_selects_self =
+        is_valid && node &&
+        directory_node_is_selected(node, table_job_moves_last_good(record) ? current : &fallback) &&
+        !secret_find_missing(&self->table, &fallback, &self->id);
+    rollout->has_check = current->check != NULL;
     rollout->has_stages = current->stages.kind;
     rollout->goes_back = job->spec.is_service || current->rolls_back;
 }
@@ -108,6 +111,8 @@ struct job_rollout *rollout_follow(struct jobs *jobs, struct job *job)
         rollout->edited_ms = self->now_ms;
     read_versions(jobs, job, rollout);
     const struct rollout_id id = {job->incarnation, rollout->current.release, rollout->current.secrets_stamp};
+    if (rollout->record.outcome == ROLLOUT_REJECTED) // a new secret is no reason to try the release again
+        rollout->record.id.secrets_stamp = id.secrets_stamp;
     if (memcmp(&id, &rollout->record.id, sizeof id) != 0) {
         begin(self, rollout, id);
         timer_hasten(&self->timers, &rollout->timer);
@@ -213,6 +218,9 @@ static bool has_fallback(const struct jobs *jobs, const struct job_rollout *roll
 // Returns true if only the secrets are new. Their old values are gone, so there is no way back.
 static bool has_committed_release(const struct job_rollout *rollout)
 {
+    const bool has_no_other = hash_is_zero(&rollout->good) || !rollout->job->spec.is_per_node;
+    if (rollout->record.outcome == ROLLOUT_OPEN && rollout->record.is_proven && has_no_other)
+        return true;
     return hash_equal(&rollout->good, &rollout->current.digest) &&
            rollout->record.outcome != ROLLOUT_REJECTED;
 }
@@ -236,7 +244,7 @@ bool rollout_has_turn(const struct jobs *jobs, const struct job *job)
         return false;
     default:
         if (rollout_is_staged(job))
-            return has_succeeded && is_idle;
+            return has_succeeded && is_idle && rollout->own.phase != ROLLOUT_BLOCKED;
         return rollout->own.phase == ROLLOUT_READY || is_idle || job->spec.is_ensured;
     }
 }

@@ -55,7 +55,7 @@ struct job_rollout {
     uint64_t generation;
     uint64_t edited_ms; // monotonic time at which the current version or a secret has arrived
     struct rollout_version current, fallback; // the latter is zero unless its record is known and authorized
-    bool names_fallback, fallback_selects_self;
+    bool names_fallback, fallback_selects_self, has_check;
     bool has_stages;      // in its definition; a service on every node goes node by node without them
     bool goes_back;       // a node on which the version has failed
     uint32_t fetch_count; // requests for the fallback's record

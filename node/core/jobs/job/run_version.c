@@ -7,6 +7,7 @@
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/ledger/boot_cause.h"
@@ -315,6 +316,10 @@ bool run_version_init(struct run_version *version, const struct jobs *jobs, cons
     *version = (struct run_version){.id = is_edited ? precedent->definition : job->spec.definition_id};
     if (!of.current)
         return false;
+    if (job->spec.is_service && job->rollout && !job->rollout->fallback_selects_self &&
+        !rollout_choose(jobs, job))
+        return false; // an edit has taken this node's turn away since the claim
+
     if (is_edited && find_replaced(version, &of))
         return true;
     if (!run_version_is_of_schedule(job, key) || (is_edited && !may_switch(&of)))

@@ -96,13 +96,13 @@ static enum control_rollout_state find_state(const struct control_rollout *reply
     if (rollout_must_stop(counts, stages)) // the arbiter is about to reject it, if it can
         return reply->fallback_version && !reply->is_proven ? CONTROL_ROLLOUT_RUNNING
                                                             : CONTROL_ROLLOUT_HALTED;
-    enum control_rollout_state state = CONTROL_ROLLOUT_WAITING;
+    enum control_rollout_state state = reply->ok_count ? CONTROL_ROLLOUT_RUNNING : CONTROL_ROLLOUT_WAITING;
     for (size_t i = 0; i < reply->group_count; i++) {
         const enum rollout_phase phase =
             reply->groups[i].is_offline ? ROLLOUT_HOLDING : reply->groups[i].phase;
         if (phase == ROLLOUT_BLOCKED)
             state = CONTROL_ROLLOUT_BLOCKED;
-        else if (phase != ROLLOUT_HOLDING && phase != ROLLOUT_FAILED)
+        else if (phase != ROLLOUT_HOLDING && phase < ROLLOUT_FAILED)
             return CONTROL_ROLLOUT_RUNNING;
     }
     return reply->failed_count && !reply->ok_count ? CONTROL_ROLLOUT_HALTED : state;

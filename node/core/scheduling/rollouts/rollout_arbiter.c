@@ -17,6 +17,7 @@
 enum {
     GATHER_MS = 2000,        // time for the nodes to get ready, so that the first by name is the canary
     PATIENCE_MS = 15 * 1000, // a shorter delay is no problem
+    HOLD_MS = 3600 * 1000,   // the same if all nodes wait for a condition
 };
 
 struct candidate {
@@ -27,12 +28,13 @@ struct candidate {
 struct tally {
     const struct spread *stages;
     struct rollout_counts counts;
-    uint32_t open_count;     // admitted and online, without an outcome
-    uint32_t silent_count;   // the same, but offline
+    uint32_t open_count;   // admitted and online, without an outcome
+    uint32_t silent_count; // the same, but offline
+    uint32_t blocked_count;
     uint32_t waiting_count;  // will ask for their turn, or have
     struct candidate *ready; // owned
     size_t ready_count, ready_capacity;
-    const struct directory_node *failed, *silent, *open, *blocked, *unknown; // one of each, or NULL
+    const struct directory_node *failed, *silent, *open, *blocked, *holding, *unknown; // one of each, or NULL
 };
 
 static void tally_deinit(struct tally *tally)
@@ -77,8 +79,11 @@ static void count_node(struct tally *tally, const struct fleet *fleet, const str
     } else if (is_offline) {
         tally->waiting_count += fleet_silent_ms(fleet, &node->id) < ROLLOUT_ABSENT_MS;
     } else if (phase == ROLLOUT_BLOCKED) {
+        tally->blocked_count++;
         tally->blocked = node;
-    } else if (phase != ROLLOUT_HOLDING) {
+    } else if (phase == ROLLOUT_HOLDING) {
+        tally->holding = node;
+    } else {
         tally->waiting_count++;
         if (phase == ROLLOUT_UNKNOWN)
             tally->unknown = node;
@@ -140,7 +145,10 @@ static enum rollout_outcome find_outcome(const struct job_rollout *rollout, cons
     if (rollout_must_stop(tally->counts, tally->stages))
         return rollout->fallback.number && !rollout->record.is_proven ? ROLLOUT_REJECTED : ROLLOUT_OPEN;
     const bool has_ended = !tally->open_count && !tally->silent_count && !tally->waiting_count;
-    return has_ended && tally->counts.ok_count ? ROLLOUT_SUCCEEDED : ROLLOUT_OPEN;
+    // After a success, the next edit would take the version that blocked nodes still need from them.
+    const bool spares_blocked = !rollout->job->spec.is_per_node ||
+                                rollout_can_spare(tally->counts, tally->blocked_count, tally->stages);
+    return has_ended && spares_blocked && tally->counts.ok_count ? ROLLOUT_SUCCEEDED : ROLLOUT_OPEN;
 }
 
 // An outcome is final, so it must still hold after one more exchange with a majority.
@@ -185,7 +193,7 @@ static void set_problem(struct schedule *schedule, struct job *job, const char *
         rollout->problem = reason[0] ? base_copy_text(reason) : NULL;
         rollout->problem_ms = schedule->self->wall_ms + delay_ms;
     }
-    if (schedule->self->wall_ms < rollout->problem_ms + PATIENCE_MS)
+    if (llabs(schedule->self->wall_ms - rollout->problem_ms) < PATIENCE_MS)
         jobs_wake(schedule->jobs, job);
 }
 
@@ -221,13 +229,17 @@ static void review_problem(struct schedule *schedule, struct job *job, const str
         reason = explain_node(schedule, job, REASON_RELEASE_HALTED, tally->failed);
     } else if (is_awaited && !has_majority) {
         reason = reason_make(REASON_RELEASE_NO_MAJORITY, rollout->current.number);
-    } else if (is_awaited && tally->silent_count) {
+    } else if ((is_awaited || (is_open && rollout->names_fallback)) && tally->silent_count) {
         reason = reason_make(REASON_RELEASE_NODE_SILENT, rollout->current.number, tally->silent->name);
     } else if (tally->failed && went_back) {
         reason = explain_node(schedule, job, REASON_RELEASE_FAILED, tally->failed);
         delay_ms = 0;
     } else if (tally->blocked && rollout->current.number > 1 && (job->spec.is_per_node || is_open)) {
         reason = explain_node(schedule, job, REASON_RELEASE_BLOCKED, tally->blocked);
+    } else if (is_open && rollout->names_fallback && tally->holding && !tally->counts.ok_count &&
+               !tally->open_count && !tally->waiting_count) {
+        reason = explain_node(schedule, job, REASON_RELEASE_BLOCKED, tally->holding);
+        delay_ms = HOLD_MS;
     } else if (job->spec.is_service && (is_awaited ? tally->open : tally->unknown)) {
         reason = reason_make(REASON_RELEASE_NODE_SILENT, rollout->current.number,
                              (is_awaited ? tally->open : tally->unknown)->name);

@@ -126,12 +126,16 @@ void trial_on_answer(struct schedule *schedule, struct job *job, bool is_admitte
 
 // --- the trial ---
 
-// Returns why the run of a service is not `version`, or NULL if it is.
-static const char *find_difference(const struct run *run, const struct rollout_version *version)
+// Returns why the run of a service does not count as the current version, or NULL if it does. After a revert,
+// the fallback is that version, but may never have been checked on this node.
+static const char *find_difference(const struct run *run, const struct job_rollout *rollout)
 {
-    if (!hash_equal(&run->command, &version->digest))
+    const bool lacks_check = rollout->has_check && rollout->own.phase < ROLLOUT_FAILED &&
+                             !hash_equal(&rollout->good, &run->command) &&
+                             !run_id_equal(&rollout->own.run, &run->id);
+    if (lacks_check || !hash_equal(&run->command, &rollout->current.digest))
         return REASON_CONST(SERVICE_EDITED);
-    return run->secrets_stamp < version->secrets_stamp ? REASON_CONST(SERVICE_SECRET_CHANGED) : NULL;
+    return run->secrets_stamp < rollout->current.secrets_stamp ? REASON_CONST(SERVICE_SECRET_CHANGED) : NULL;
 }
 
 const char *trial_find_stop_reason(const struct schedule *schedule, struct job *job, const struct run *run)
@@ -139,14 +143,14 @@ const char *trial_find_stop_reason(const struct schedule *schedule, struct job *
     const struct job_rollout *rollout = rollout_follow(schedule->jobs, job);
     const struct rollout_version *wanted = rollout_choose(schedule->jobs, job);
     if (wanted != &rollout->fallback)
-        return wanted && rollout_has_turn(schedule->jobs, job) ? find_difference(run, wanted) : NULL;
+        return wanted && rollout_has_turn(schedule->jobs, job) ? find_difference(run, rollout) : NULL;
     const bool has_failed =
         rollout->own.phase == ROLLOUT_FAILED || rollout->record.outcome == ROLLOUT_REJECTED;
-    if (hash_equal(&run->command, &wanted->digest))
-        return has_failed ? find_difference(run, wanted) : NULL;
+    const bool has_passed = hash_equal(&run->command, &rollout->good);
+    if (hash_equal(&run->command, &wanted->digest) || (has_passed && rollout->own.version < wanted->number))
+        return NULL;
     // Of the releases that an edit has superseded, one that has passed here may stay until the node's turn.
-    const bool may_stay =
-        hash_equal(&run->command, &rollout->good) || !find_difference(run, &rollout->current);
+    const bool may_stay = has_passed || !find_difference(run, rollout);
     return may_stay && !has_failed ? NULL : REASON_CONST(SERVICE_ROLLED_BACK);
 }
 
@@ -178,7 +182,12 @@ void trial_on_result(struct schedule *schedule, struct job *job, const struct ru
     if (!rollout)
         return;
     timer_hasten(&schedule->self->timers, &rollout->timer);
-    if (job->spec.is_ensured || find_difference(run, &rollout->current) ||
+    if (result->status == LEDGER_DENIED && run->start.is_trial && rollout->own.phase == ROLLOUT_TRIAL) {
+        rollout->own.version = 0;
+        rollout->prepare_ms = schedule->self->now_ms + RECHECK_MS;
+        move(schedule, job, ROLLOUT_BLOCKED, run->ended.reason);
+    }
+    if (job->spec.is_ensured || find_difference(run, rollout) ||
         !(result->status == LEDGER_OK || ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE)))
         return;
     if (rollout->own.phase ==
@@ -202,7 +211,7 @@ static uint64_t review_service(struct schedule *schedule, struct job *job, struc
     struct job_rollout *rollout = job->rollout;
     if (trial_find_stop_reason(schedule, job, run))
         runs_check_now(schedule->runs, run);
-    if (find_difference(run, &rollout->current))
+    if (find_difference(run, rollout))
         return UINT64_MAX;
     note_version(schedule, job, &rollout->current);
     if (rollout->own.phase == ROLLOUT_COMMITTED ||
@@ -255,6 +264,8 @@ uint64_t trial_review(struct schedule *schedule, struct job *job)
         rollout->good = (struct hash){0};
         publish(schedule, job);
     }
+    if (schedule->self->drained && !job->run_count && rollout->own.phase == ROLLOUT_TRIAL)
+        move(schedule, job, ROLLOUT_HOLDING, REASON_CONST(DRAINED));
     if (!rollout_is_staged(job))
         trial_on_answer(schedule, job, false);
     const uint64_t prepare_ms =

@@ -654,7 +654,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         return;
     }
     plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
-    plan.is_voted = plan.may_have_run && is_at_most_once(schedule, &plan.open->definition);
+    plan.is_voted = plan.may_have_run && plan.open && is_at_most_once(schedule, &plan.open->definition);
     execute_plan(schedule, job, due, &plan);
 }
 

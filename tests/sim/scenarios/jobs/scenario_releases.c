@@ -222,6 +222,34 @@ static void ensure_stops_at_a_failure_and_goes_back_if_asked(void **state)
     }
 }
 
+static void a_service_that_moves_with_a_bad_version_takes_the_good_one_along(void **state)
+{
+    (void)state;
+    struct sim_job job = SERVICE;
+    job.spread = DEFINITION_SPREAD_ONE;
+    job.node = "n4";
+    struct world world = begin(8, job);
+    world.job.node = "n5";
+    release(&world, BAD);
+    expect(&world, 1, 0, REASON_RELEASE_REJECTED);
+    assert_int_equal(sim_check_last_start(world.sim, "app")->node, 4);
+    scenario_end(world.sim);
+}
+
+static void a_drained_canary_gives_up_its_place_and_a_silent_last_node_is_named(void **state)
+{
+    (void)state;
+    struct world world = begin(9, SERVICE);
+    release(&world, GOOD);
+    sim_answer_free(sim_client_request(world.sim, await_canary(&world),
+                                       &(struct control_request){.kind = CONTROL_DRAIN, .now = true}));
+    for (int i = 0; i < 200 && count(&world, &world.new, EVER) < NODE_COUNT; i++)
+        sim_run(world.sim, 1000);
+    sim_node_power_cut(world.sim->nodes[NODE_COUNT - 1]);
+    expect(&world, 0, 5, REASON_RELEASE_NODE_SILENT);
+    scenario_end(world.sim);
+}
+
 static void a_minority_admits_nodes_only_if_the_others_were_offline_before_the_edit(void **state)
 {
     (void)state;
@@ -274,6 +302,8 @@ int main(void)
         cmocka_unit_test(a_single_copy_goes_back_and_fails_over_to_the_good_version),
         cmocka_unit_test(ensure_stops_at_a_failure_and_goes_back_if_asked),
         cmocka_unit_test(a_minority_admits_nodes_only_if_the_others_were_offline_before_the_edit),
+        cmocka_unit_test(a_service_that_moves_with_a_bad_version_takes_the_good_one_along),
+        cmocka_unit_test(a_drained_canary_gives_up_its_place_and_a_silent_last_node_is_named),
         cmocka_unit_test(no_fault_widens_the_first_stage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
