@@ -12,7 +12,7 @@
 #include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"
 
-enum { KEY_COUNT_MAX = 96 };
+enum { KEY_COUNT_MAX = 128 };
 
 // ---- collecting errors ----
 

@@ -211,7 +211,7 @@ static uint64_t review_service(struct schedule *schedule, struct job *job, struc
     struct job_rollout *rollout = job->rollout;
     if (trial_find_stop_reason(schedule, job, run))
         runs_check_now(schedule->runs, run);
-    if (find_difference(run, rollout))
+    if (find_difference(run, rollout) || rollout->record.outcome == ROLLOUT_REJECTED)
         return UINT64_MAX;
     note_version(schedule, job, &rollout->current);
     if (rollout->own.phase == ROLLOUT_COMMITTED ||
