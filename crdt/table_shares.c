@@ -191,22 +191,15 @@ void table_shares_add_runs(struct table_shares *shares, const struct authority_l
                      (struct share_amount){.count = count});
 }
 
-// Returns the part of the key's budget `count` up to which `job`, which may be NULL, may go on.
-static struct share_amount budget_for(const struct authority_log *log, const struct node_id *key,
-                                      const struct definition *job, uint64_t count)
-{
-    enum { FOLLOWER_DIVISOR = 8 };
-    const bool is_follower =
-        count && job && permission_find_foreign_source(permission_find_scope(log, key), job);
-    return (struct share_amount){.count =
-                                     is_follower ? (count + FOLLOWER_DIVISOR - 1) / FOLLOWER_DIVISOR : count};
-}
-
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
                             const struct node_id *key, const struct definition *job)
 {
-    const struct share_amount used = share_used(&shares->recent_runs, key);
-    return used.count && share_reaches(used, budget_for(log, key, job, BURST_S * limit_of(log, key)));
+    enum { FOLLOWER_FACTOR = 8 };
+    struct share_amount used = share_used(&shares->recent_runs, key);
+    if (used.count && job && limit_of(log, key) &&
+        permission_find_foreign_source(permission_find_scope(log, key), job))
+        used.count *= FOLLOWER_FACTOR;
+    return used.count && share_reaches(used, (struct share_amount){.count = BURST_S * limit_of(log, key)});
 }
 
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census)
@@ -254,8 +247,7 @@ bool table_shares_admit_tasks(struct table_shares *shares, const struct authorit
     if (!spread_is_at_once(spread->kind))
         return true;
     if (table_shares_must_wait(shares, log, key, job) ||
-        share_reaches(share_used(&shares->waiting[TABLE_SHARES_TASKS], key),
-                      budget_for(log, key, job, WAITING_FACTOR * limit_of(log, key))))
+        is_full(&shares->waiting[TABLE_SHARES_TASKS], log, key))
         return false;
     table_shares_add_runs(shares, log, key, spread->count);
     return true;

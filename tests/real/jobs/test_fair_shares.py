@@ -103,6 +103,27 @@ class Shares(fleet_case.FleetCase):
         node.run("key", "grant", "guest", "--triggers", "1000")
         fleet.wait_until(lambda: node.ended("lab/next", "ok"), 30, "the waiting run gets its tasks")
 
+    def test_a_job_with_many_waiting_tasks_splits_no_further_run(self):
+        self.start("--slots", "2")
+        node = self.node
+        node.add("wide", "--busy", "allow", "--shards", "200", "--", "sleep", "999")
+        for _ in range(4):
+            node.run("run", "wide")
+        fleet.wait_until(lambda: control.count(node, "queued") >= 398, 30, "two runs are split")
+        time.sleep(1.1)  # a round of housekeeping
+        self.assertEqual(control.count(node, "queued"), 398)
+
+    def test_a_follower_does_not_wait_for_the_tasks_of_another_job(self):
+        self.start("--slots", "8")
+        node = self.node
+        node.run("key", "grant", "guest", "--triggers", "10")
+        node.add("lab/long", *self.guest, "--shards", "24", "--shell", f"! mkdir {self.fleet.path('first')} || sleep 999")
+        node.add("lab/next", *self.guest, "--event", "main/go", "--shards", "2", "--", "true")
+        node.run("run", "lab/long")
+        time.sleep(2.1)  # the census counts its tasks
+        node.run("emit", "go")
+        fleet.wait_until(lambda: node.ended("lab/next", "ok"), 20, "the follower runs")
+
     def test_disk_of_waiting_runs(self):
         self.start("--store-size", "256K")  # 16 KiB hold about 35 rows
         node = self.node

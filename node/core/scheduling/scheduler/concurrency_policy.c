@@ -272,3 +272,19 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
     // claims.
     return ahead_count <= parallel_count + ahead_max && unvoted_count < UNVOTED_COUNT_MAX;
 }
+
+bool concurrency_may_split(const struct job *job, const struct attempts_row *run, uint32_t task_count)
+{
+    const size_t limit = SPREAD_COUNT_MAX + job->run_count; // attempts that run here have no started_ms
+    size_t ahead_count = 0;
+    for (size_t i = 0; i < job->attempts.count && ahead_count < limit; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && jobs_is_task(job, &due->key.target))
+            ahead_count += !open->started_ms;
+        else if (attempts_find_fanout(due) && due->earliest_claim_ms < run->earliest_claim_ms &&
+                 !attempts_next_task(&job->attempts, &due->key, NULL))
+            ahead_count += task_count;
+    }
+    return ahead_count < limit;
+}

@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct attempts_row;
 struct job;
 struct jobs_pending;
 struct schedule;
@@ -36,5 +37,8 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
 // Returns true if a run whose cause arose at wall time `caused_ms` may be claimed: few claimed runs wait
 // ahead of it, or the job's settings keep their number small anyway.
 bool concurrency_has_room(const struct schedule *schedule, const struct job *job, int64_t caused_ms);
+// Returns false while SPREAD_COUNT_MAX unstarted tasks of the job are ahead of `run`, which has none yet,
+// because each wake of a job visits all its tasks. An older run that waits too counts as `task_count`.
+bool concurrency_may_split(const struct job *job, const struct attempts_row *run, uint32_t task_count);
 
 #endif

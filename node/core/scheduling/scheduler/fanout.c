@@ -16,6 +16,7 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/scheduler/concurrency_policy.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/item_lists.h"
 #include "node/core/scheduling/scheduler/roll_call.h"
@@ -641,8 +642,10 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     if (fanout.has_items && !fanout.parts.count && !is_cancelled && !count_items(&fanout))
         return;
     if (!fanout.rollout.tasks.count && !is_cancelled && !find_stop_reason(&fanout).packed[0] &&
-        !table_shares_admit_tasks(&schedule->self->table.shares, &schedule->self->authority,
-                                  &job->spec.signer, &fanout.parts, current))
+        spread_is_at_once(fanout.parts.kind) &&
+        !(concurrency_may_split(job, row_of(&fanout), fanout.parts.count) &&
+          table_shares_admit_tasks(&schedule->self->table.shares, &schedule->self->authority,
+                                   &job->spec.signer, &fanout.parts, current)))
         return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))
