@@ -39,11 +39,13 @@ int file_update_begin(struct file_update *update)
 
 static int sync_directory(struct file_update *update)
 {
-    if (update->directory != AT_FDCWD)
-        return fsync(update->directory) == 0 ? 0 : -errno;
+    if (update->directory != AT_FDCWD && fsync(update->directory) == 0)
+        return 0;
+    if (update->directory != AT_FDCWD && errno != EBADF) // EBADF: opened with O_PATH
+        return -errno;
     // Reuse the buffer of the temporary name, which is no longer needed, for the directory's path
     strcpy(update->temporary + parent_size(update->path), ".");
-    int parent = open(update->temporary, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int parent = openat(update->directory, update->temporary, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (parent < 0) // the directory may be writable but not readable, so sync the whole file system instead
         return syncfs(update->fd) == 0 ? 0 : -errno;
     int error = fsync(parent) == 0 ? 0 : -errno;

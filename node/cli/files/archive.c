@@ -149,10 +149,8 @@ bool archive_names_contents(const char *path)
 
 static bool check_rules(struct packer *packer, const char *path, int error)
 {
-    return !error || refuse(packer, path,
-                            print_format("cannot read its ignore files: %s",
-                                         error == -EPERM ? SAFE_PATH_PLANTED : strerror(-error))
-                                .text);
+    return !error ||
+           refuse(packer, path, print_format("cannot read its ignore files: %s", strerror(-error)).text);
 }
 
 // `rules` is NULL, or gains those of the folder.

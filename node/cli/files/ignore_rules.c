@@ -58,7 +58,7 @@ void ignore_add(struct ignore_rules *rules, enum ignore_origin origin, const cha
 {
     while (lines && *lines) {
         const char *line = arena_text_next_line(rules->arena, &lines);
-        if (*line != '#' || origin == IGNORE_OPTION)
+        if (origin == IGNORE_OPTION || (*line != '#' && !(*line == '!' && rules->only_excludes)))
             add_rule(&rules->lists[origin], line, rules->arena);
     }
 }
@@ -76,14 +76,6 @@ void ignore_enter(struct ignore_rules *rules, const char *name)
 }
 
 // Like git, this follows no link to an ignore file.
-// Where a third user can add files but not rename ours, theirs must not decide which of ours are sent.
-static bool is_planted(int folder, const char *name)
-{
-    struct stat status;
-    return !strchr(name, '/') && fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-           safe_path_is_planted(folder, &status);
-}
-
 static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int folder, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -92,8 +84,6 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
         !S_ISREG(status.st_mode))
         return 0;
     CLEANUP(file_close_fd) int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (is_planted(folder, name))
-        return -EPERM;
     RETURN_IF_ERROR(fd < 0 ? -errno : file_read(fd, FILE_SIZE_MAX, &text));
     if (text.size > FILE_SIZE_MAX)
         return -EFBIG;
@@ -137,11 +127,12 @@ static const char *repository_file(int folder, struct arena *arena)
 int ignore_read(struct ignore_rules *rules, int folder)
 {
     struct stat git;
+    rules->only_excludes = safe_path_is_drop_folder(folder);
     if (rules->last != IGNORE_OPTION && fstatat(folder, ".git", &git, 0) == 0) {
-        if (is_planted(folder, ".git"))
-            return -EPERM;
-        rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
-        rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
+        if (!rules->only_excludes) {
+            rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
+            rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
+        }
         RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, global_file()));
         RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, repository_file(folder, rules->arena)));
     }
@@ -162,7 +153,7 @@ int ignore_read_parents(struct ignore_rules *rules, const char *path)
     AUTO_FREE char *real = rules->last == IGNORE_OPTION ? NULL : realpath(path, NULL);
     struct ignore_rules outer = {.arena = rules->arena, .last = rules->last};
     struct stat status;
-    bool is_inside = false;
+    bool is_inside = false, is_doubtful = false;
     if (!real || stat(real, &status) != 0)
         return 0; // whoever opens the path reports that
     for (const char *slash = real; slash; slash = strchr(slash + 1, '/')) {
@@ -173,7 +164,8 @@ int ignore_read_parents(struct ignore_rules *rules, const char *path)
         if (is_inside)
             RETURN_IF_ERROR(ignore_read(&outer, folder));
         const enum ignore_origin origin = ignore_match(&outer, name, true);
-        if (origin != IGNORE_ORIGIN_COUNT)
+        is_doubtful |= outer.only_excludes;
+        if (origin != IGNORE_ORIGIN_COUNT && !is_doubtful)
             outer.lists[origin].newest = NULL;
         ignore_enter(&outer, name);
     }

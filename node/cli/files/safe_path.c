@@ -5,6 +5,7 @@
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -12,13 +13,14 @@
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
-#include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
 enum {
     LINK_COUNT_MAX = 40,          // as in Linux
     SENT_LINK_TIME_S = 946684802, // 2000-01-01T00:00:02Z; a link can have no user attributes
 };
+
+static const char NOT_PUBLIC[] = "another user may have moved the link that leads here; name its target";
 
 static bool is_trusted(uid_t user)
 {
@@ -49,6 +51,12 @@ bool safe_path_is_planted(int folder, const struct stat *entry)
     if (fstat(folder, &parent) != 0)
         return true;
     return parent.st_mode & (S_ISVTX | S_IWOTH) && (is_hard_link || entry->st_uid != parent.st_uid);
+}
+
+bool safe_path_is_drop_folder(int folder)
+{
+    struct stat status;
+    return fstat(folder, &status) != 0 || (status.st_mode & S_ISVTX && status.st_mode & (S_IWGRP | S_IWOTH));
 }
 
 bool safe_path_is_private(int fd)
@@ -132,13 +140,15 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
     struct statfs disk;
     if (++path->link_count > LINK_COUNT_MAX)
         return fail(path, ELOOP);
-    if (fstat(path->folder, &parent) != 0 || readlinkat(link, "", target, PATH_MAX - 1) < 0)
+    if (fstat(path->folder, &parent) != 0 || fstatfs(link, &disk) != 0 ||
+        readlinkat(link, "", target, PATH_MAX - 1) < 0)
         return fail(path, errno);
-    const bool reads_below = path->use <= SAFE_PATH_READ && path->is_for_user && *target != '/' &&
-                             !strstr(target, "../") && !name_glob("*..", target);
-    if (!is_trusted(status->st_uid) || (path->is_exposed && !reads_below))
+    const bool may_doubt =
+        path->use <= SAFE_PATH_READ && path->is_for_user && disk.f_type != PROC_SUPER_MAGIC;
+    if (!is_trusted(status->st_uid) || (path->is_exposed && !may_doubt))
         return refuse(path, "another user controls this link; name its target, or act as that user");
-    if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
+    path->must_be_public |= path->is_exposed && !(disk.f_flags & ST_RDONLY);
+    if (disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
         return enter(path, path->folder, path->name) || walk(path, target, true);
     if (path->use == SAFE_PATH_DOWNLOAD && *target != '/' && status->st_uid == geteuid() && !is_top(&parent))
         return refuse(path, "an earlier download may have made this link; name its target, or remove it");
@@ -167,6 +177,8 @@ static bool step(struct safe_path *path, bool follows)
     struct stat status, parent;
     if (fd < 0 || !inspect(path, fd, &status) || !inspect(path, path->folder, &parent))
         return errno == ENOENT || fail(path, errno);
+    if (path->must_be_public && !(parent.st_mode & S_IXOTH))
+        return refuse(path, NOT_PUBLIC);
     path->is_exposed |= is_movable(&parent, &status);
     if (S_ISLNK(status.st_mode))
         return !follows || follow(path, fd, &status);
@@ -200,10 +212,20 @@ static bool walk(struct safe_path *path, const char *text, bool is_link)
     return true;
 }
 
+// A folder never passes, because it may hold private files.
+static bool check_public(struct safe_path *path)
+{
+    struct stat file;
+    if (fstatat(path->folder, path->name, &file, AT_SYMLINK_NOFOLLOW) != 0)
+        return fail(path, errno);
+    return (S_ISREG(file.st_mode) && file.st_mode & S_IROTH) || refuse(path, NOT_PUBLIC);
+}
+
 bool safe_path_open(struct safe_path *path, const char *text)
 {
     path->folder = -1;
-    return *text ? walk(path, text, false) : fail(path, ENOENT);
+    return *text ? walk(path, text, false) && (!path->must_be_public || check_public(path))
+                 : fail(path, ENOENT);
 }
 
 int safe_path_open_file(const char *text)

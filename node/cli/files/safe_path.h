@@ -2,9 +2,9 @@
 //
 // Each component is opened by its parent's descriptor and checked afterwards, so nothing can be swapped in. A
 // link is followed only if it belongs to this user or root, and no other user can have moved it or a folder
-// above it. On the operator's machine, a link that only leads further down may have been moved. Sources:
-// Chari, Halevi and Venema, "Where Do You Want to Go Today?" (2010), and fs.protected_regular of Linux, which
-// does not cover rename(2).
+// above it. On the operator's machine, such a moved link may be read if it is on a read-only mount, or leads
+// to a file that everyone can read. Sources: Chari, Halevi and Venema, "Where Do You Want to Go Today?"
+// (2010), and fs.protected_regular of Linux, which does not cover rename(2).
 #ifndef NODE_CLI_FILES_SAFE_PATH_H
 #define NODE_CLI_FILES_SAFE_PATH_H
 
@@ -36,7 +36,8 @@ struct safe_path {
     char name[NAME_MAX + 1]; // in `folder`, where it need not exist; "." if the path is a folder
     char error[NAME_MAX + 128];
     unsigned link_count;
-    bool is_exposed; // another user may have renamed one of the components so far
+    bool is_exposed;     // another user may have renamed one of the components so far
+    bool must_be_public; // a link was followed despite that
 };
 
 // Returns false, and sets `error` and errno, on failure; EPERM means a refusal.
@@ -57,6 +58,9 @@ int safe_path_distrust_link(int folder, const char *name) WARN_UNUSED;
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this
 // user, root, nor the folder's owner.
 bool safe_path_is_planted(int folder, const struct stat *entry);
+// Returns true if others can add entries to `folder` but not rename this user's, as in /tmp. An entry's owner
+// proves nothing there, because it may have been moved in.
+bool safe_path_is_drop_folder(int folder);
 bool safe_path_is_private(int fd); // true if only this user and root can write to the file
 // Returns false if a member of the folder's group may have made `file` in order to own what replaces it.
 bool safe_path_may_inherit(int folder, const struct stat *file);

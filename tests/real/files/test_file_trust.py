@@ -82,11 +82,27 @@ class FileTrust(fleet_case.FleetCase):
 
     @needs.root
     def test_another_user_plants_no_ignore_rules(self):
-        self.sh("mkdir -p p/.git; mkdir -m 1777 p/drop; touch p/drop/f")
-        for name in ".git", ".gitignore", ".katydidignore":
-            self.sh(f"install -o nobody /dev/null p/drop/{name}")
-            self.assertIn("another user", self.sh("katydid add j $U --attach p -- true", 1))
-            self.sh(f"rm p/drop/{name}")
+        self.sh("mkdir -p p/.git p/drop/sub; chmod 1777 p/drop; echo .env >p/.gitignore; touch p/drop/sub/f p/drop/sub/.env")
+        send = "katydid exec $U -n --attach %s -- sh -c 'find $KATYDID_FILES/' >list; grep sub/f list; test -z \"$(grep -F .env list)\""
+        for name in ".git", ".gitignore", ".katydidignore":  # root's own, but anyone may have moved it there
+            self.sh(f"echo '!.env' >p/drop/{name}; {send % 'p'}; rm p/drop/{name}")
+        self.sh("echo sub >p/drop/.gitignore; " + send % "p/drop/sub")
+        self.sh("rm p/drop/.gitignore; chmod 777 p; chown nobody p/.git*; " + send % "p")
+
+    def test_a_movable_link_leads_only_to_public_files(self):
+        self.sh("mkdir -m 1777 t; mkdir -m 700 t/closed; mkdir -m 755 t/open; install -m 644 f t/closed; install -m 644 f t/open; "
+                "install -m 600 f t/open/key; chmod 755 .; ln -s ../t/open t/o; ln -s open t/d; ln -s closed/f t/c")
+        for words in "emit go --data-file t/c", "emit go --data-file t/d/key", "add j $U --attach t/d -- true", "key grant t/c":
+            self.assertIn("another user", self.sh(f"! katydid {words} 2>&1"))
+        self.sh("katydid emit go --data-file t/o/f; echo a-long-passphrase >pw; chmod 600 pw")
+        self.assertIn("another user", self.sh("katydid backup t/d/new --passphrase-file pw", 1))
+
+    @needs.root
+    def test_apply_finds_no_job_file_of_another_user(self):
+        self.sh("mkdir -m 777 j; echo '{katydid: 1, jobs: {x: {user: root, shell: id}}}' >j/x.yaml; katydid apply j")
+        for change in "chmod +t j", "chmod -t j; chown nobody j/x.yaml":
+            self.assertIn("another user", self.sh(f"{change}; katydid apply j", 1))
+        self.sh("katydid apply j/x.yaml")
 
     @needs.root
     def test_only_a_mark_that_no_other_user_can_set_supersedes_a_copy(self):

@@ -131,6 +131,8 @@ class Node:
         traced = ["strace", "-y", "-e", "trace=/^(fsync|rename.*)$", BINARY, "--dir", self.directory, *arguments]
         trace = subprocess.run([*self.prefix, *traced], capture_output=True, text=True, timeout=120 * PATIENCE, check=True,
                                env=self.fleet.environment).stderr
+        trace = re.sub(r'\d+<([^>]*)>, "(?!/)', r'"\1/', trace)  # names that are relative to a descriptor
+        trace = re.sub(r".* = -1 .*", "", trace)
         return {call[2]: f"<{call[1]}>)" in trace[:call.start()] and f"<{os.path.dirname(call[2])}>)" in trace[call.end():]
                 for call in re.finditer(r'^rename.*?"(.*?)".*"(.*?)".* = 0$', trace, re.M)}
 

@@ -12,6 +12,7 @@
 #include "node/cli/client/change_list.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/keys/backup_archive.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/keys/passphrase.h"
@@ -269,7 +270,11 @@ static int check_target(const char *path)
 // Writes the backup to `path`. An existing backup is replaced only once the new one is complete and on disk.
 static int write_file(struct backup *backup, const char *path, const char *passphrase)
 {
-    struct file_update update = {.directory = AT_FDCWD, .path = path};
+    CLEANUP(safe_path_close)
+    struct safe_path place = {.use = SAFE_PATH_WRITE, .creates = SAFE_PATH_NEVER, .is_for_user = true};
+    if (!safe_path_open(&place, path))
+        return print_failure("%s: %s", path, place.error);
+    struct file_update update = {.directory = place.folder, .path = place.name};
     FILE *file = file_update_begin(&update) == 0 ? fdopen(update.fd, "w") : NULL;
     int status = file ? write_all(backup, file, passphrase) : print_failure("%s: %s", path, strerror(errno));
     int error = file_update_finish(&update, status == COMMAND_DONE ? 0 : -ECANCELED);

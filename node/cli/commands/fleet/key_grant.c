@@ -11,6 +11,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/fleet/key.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
@@ -184,7 +185,8 @@ static int read_request(const char *path, struct key_request *ret_request)
 {
     char text[KEY_REQUEST_SIZE + 2] = "";
     bool is_stdin = strcmp(path, "-") == 0;
-    FILE *file = is_stdin ? stdin : fopen(path, "re");
+    const int fd = is_stdin ? -1 : safe_path_open_file(path);
+    FILE *file = is_stdin ? stdin : fd < 0 ? NULL : fdopen(fd, "r");
     if (!file)
         return print_failure("%s: %s", path, strerror(errno));
     bool is_read = fgets(text, sizeof text, file) && key_request_parse(text, ret_request);
