@@ -85,7 +85,13 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
     // The claim of an event or a request is needed for as long as it keeps that from starting a second run.
     int64_t after_ms =
         run_kind_of(&claim->occurrence) == RUN_CALENDAR ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
-    if (source == LATE_CLAIMS_LIVE || claim->at_ms > wall_ms - after_ms || row_last_due_ms(row) > wall_ms) {
+    // What this process claimed and has since forgotten would be started again before its result is read.
+    const bool is_forgotten = run_kind_of(&claim->occurrence) == RUN_CALENDAR &&
+                              node_id_equal(&row->signer, &ingest->self->id) &&
+                              node_id_equal(&claim->executor, &ingest->self->id) &&
+                              claim->executor_generation == ingest->self->generation;
+    if ((source == LATE_CLAIMS_LIVE && !is_forgotten) || claim->at_ms > wall_ms - after_ms ||
+        row_last_due_ms(row) > wall_ms) {
         edit(job)->needs_outcomes = true;
         return false;
     }

@@ -218,6 +218,11 @@ static void begin(struct trial *trial, uint64_t seed, bool is_loud)
         record = sim_job_pause(sim, i ? "reference" : "job");
         buffer_deinit(&record.envelope);
     }
+}
+
+static void draw_job(struct trial *trial)
+{
+    struct sim *sim = trial->sim;
     trial->schedule = SCHEDULES[sim_random(sim, COUNT_OF(SCHEDULES))];
     trial->policy = POLICIES[sim_random(sim, COUNT_OF(POLICIES))];
     buffer_add_format(&trial->log, "-- policy\n%s\n", trial->policy);
@@ -379,6 +384,7 @@ static bool run_case(const struct job_samples *samples, size_t number, bool is_l
         if (ONCE_FAILED[i].number == number)
             trial.edits = ONCE_FAILED[i].edits;
     begin(&trial, number + 1, is_loud);
+    draw_job(&trial);
     change_apart(&trial, number);
     if (!trial.sim->failure[0])
         compare_with_reference(&trial);
@@ -410,10 +416,37 @@ static void concurrent_operations_merge_to_a_working_job(void **state)
     assert_int_equal(failed_count, 0);
 }
 
+// The deletion empties the owner's attempt table, and its takeover then brings back a claim without results.
+static void a_voided_deletion_repeats_no_run_of_the_cut_off_owner(void **state)
+{
+    (void)state;
+    for (uint64_t cut_s = 28; cut_s < 42; cut_s += 2) { // one claim covers 14 s
+        struct trial trial = {0};
+        begin(&trial, 1, false);
+        struct sim *sim = trial.sim;
+        define(&trial, sim->nodes[0], "every: 7s", "catch_up: all\nnode: n1");
+        sim_run(sim, SECONDS(cut_s));
+        sim_net_isolate(sim, 0);
+        adopt(&trial, sim->nodes[3]);
+        sim_run(sim, SECONDS(15));
+        put_removal(&trial, sim->nodes[0]);
+        sim_run(sim, SECONDS(25));
+        sim_net_heal_all(sim);
+        trial.healed_ms = sim_wall_ms(sim);
+        sim_run(sim, SETTLE_MS);
+        assert_true(records_at(sim->nodes[0]).is_defined);
+        check_repeats(&trial);
+        assert_string_equal(sim->failure, "");
+        buffer_deinit(&trial.log);
+        sim_free(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(concurrent_operations_merge_to_a_working_job),
+        cmocka_unit_test(a_voided_deletion_repeats_no_run_of_the_cut_off_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
