@@ -70,6 +70,15 @@ class Releases(fleet_case.FleetCase):
         self.hub.run("apply", "-", "--wait", stdin=exported.replace("false", "true"))
         self.expect(state="succeeded", summary="v7 on 2", fallback_version=6)
 
+    def test_wait_gives_a_new_node_time_to_appear(self):
+        pi = self.fleet.join("pi", self.hub, start=False)
+        words = self.hub.command("add", "app", *fleet.USER, "--restart", "always", "--node", "pi", "--wait", "--", "sleep", "600")
+        with subprocess.Popen(words, env=self.fleet.environment) as waiting:
+            fleet.wait_until(lambda: self.hub.run("show", "app", status=None).returncode == 0, 30, "the job exists")
+            time.sleep(1)
+            pi.start()
+            self.assertEqual(waiting.wait(), 0)
+
     def test_nodes_that_are_behind(self):
         pi = self.fleet.join("pi", self.hub, "--worker")
         self.hub.add("app", "--ensure", "--workers", "--rolling", "2", "--shell", "true", "--wait")

@@ -143,7 +143,7 @@ static bool has_ended(const struct job_view *view, bool is_overdue)
 }
 
 // Returns why waiting for the release is pointless, or NULL.
-static const char *find_obstacle(const struct job_view *view, uint64_t release)
+static const char *find_obstacle(const struct job_view *view, uint64_t release, bool is_overdue)
 {
     if (!view->row)
         return "the job was deleted";
@@ -161,7 +161,8 @@ static const char *find_obstacle(const struct job_view *view, uint64_t release)
     if (view->signed_.permission != PERMISSION_GRANTED)
         return permission_text(view->signed_.permission);
     const bool may_place = view->signed_.definition.spread == DEFINITION_SPREAD_ONE && view->row->owner[0];
-    return rollout->total_count || may_place ? NULL : "no node can run the job";
+    // A node that has just joined may not have been seen yet.
+    return rollout->total_count || may_place || !is_overdue ? NULL : "no node can run the job";
 }
 
 static void print_log(struct client *client, const char *job, const struct control_rollout_node *node)
@@ -222,7 +223,7 @@ int rollout_view_wait(struct session *session, const char *job, uint64_t release
         const int status = job_view_open_or_none(&session->client, &session->trust, job, &view);
         progress_bar_erase();
         RETURN_IF_ERROR(status);
-        const char *obstacle = find_obstacle(&view, release);
+        const char *obstacle = find_obstacle(&view, release, is_overdue);
         if (obstacle)
             return print_failure("%s: stopped waiting for the rollout: %s", name_short_job(job), obstacle);
         const struct control_rollout *rollout = &view.row->rollout;
