@@ -1,9 +1,11 @@
 // test_rollout_record.c - copies of a rollout record merge in any order.
 #include "node/ledger/rollout_record.h"
 
-#include <cmocka.h>
-
+#include <setjmp.h>
+#include <stdarg.h>
 #include <stdlib.h>
+
+#include <cmocka.h>
 
 enum { ENTRY_COUNT = 13, NODE_COUNT = 3 };
 
