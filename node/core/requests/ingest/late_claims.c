@@ -86,7 +86,8 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
     int64_t after_ms =
         run_kind_of(&claim->occurrence) == RUN_CALENDAR ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
     // What this process claimed and has since forgotten would be started again before its result is read.
-    const bool is_forgotten = run_kind_of(&claim->occurrence) == RUN_CALENDAR &&
+    const bool is_forgotten = job->ownership.role == OWNER_STATE_TAKING &&
+                              run_kind_of(&claim->occurrence) == RUN_CALENDAR &&
                               node_id_equal(&row->signer, &ingest->self->id) &&
                               node_id_equal(&claim->executor, &ingest->self->id) &&
                               claim->executor_generation == ingest->self->generation;

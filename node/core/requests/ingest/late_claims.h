@@ -7,7 +7,7 @@
 //
 // - A claim from a catch-up, for past due times that are not in the table, is stored but "deferred". After
 //   the catch-up, one query returns the job's claims that have no outcome on disk, and only those enter the
-//   table. So is a claim of this process that a peer sends back.
+//   table. So is a claim of this process that a takeover brings back.
 // - After any other late claim, the outcomes of the table's unfinished due times are read from disk.
 // - A node that is not a replica receives a job's claims, in records shared with other jobs, but not its
 //   results. It defers such claims too, until it becomes a replica or the owner.
