@@ -141,34 +141,6 @@ bool rollout_awaits_others(const struct attempt_table *table, const struct defin
     return false;
 }
 
-bool rollout_must_stop(struct rollout_counts counts, const struct spread *parts)
-{
-    return counts.failed_count >
-           (counts.ok_count < parts->canary_count ? 0 : counts.count * parts->failed_percent / 100);
-}
-
-bool rollout_can_spare(struct rollout_counts counts, uint32_t silent_count, const struct spread *parts)
-{
-    counts.failed_count += silent_count;
-    return !rollout_must_stop(counts, parts);
-}
-
-uint32_t rollout_batch_count(struct rollout_counts counts, const struct spread *parts)
-{
-    if (counts.ok_count < parts->canary_count)
-        return parts->canary_count - counts.ok_count;
-    return MAX_OF(parts->batch_count ? parts->batch_count : counts.count * parts->batch_percent / 100, 1U);
-}
-
-uint32_t rollout_stage_end(struct rollout_counts counts, const struct spread *parts)
-{
-    if (counts.ok_count < parts->canary_count)
-        return parts->canary_count;
-    const uint32_t size = rollout_batch_count(counts, parts),
-                   ended_count = counts.ok_count + counts.failed_count;
-    return ended_count + size - (ended_count - parts->canary_count) % size;
-}
-
 size_t rollout_count_tasks(const struct attempt_table *table)
 {
     size_t count = 0;

@@ -1,8 +1,6 @@
-// rollout_batches.h - progress of a fan-out run's tasks, and the next step of a rolling run.
+// rollout_batches.h - progress of a fan-out run's tasks, and the stops of a rolling run.
 //
-//   canaries --> batch --> wait --> batch --> ... --> finished
-//       |          |
-//       +----------+--> too many failures: stopped --> resumed: failed tasks first, then the rest
+// rollout_plan.h decides when it stops. After a resume, the failed tasks go first.
 //
 // All state is derived from the ledger, so any owner reaches the same decision. A stop is recorded as a
 // failed attempt of the fan-out run plus a claim for the next attempt, which waits until an operator resumes
@@ -19,7 +17,6 @@
 #include "node/ledger/run_outcome.h"
 
 struct definition;
-struct spread;
 
 struct rollout { // summary of the tasks in the attempt table
     struct run_outcome tasks;
@@ -56,22 +53,6 @@ bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms);
 // Returns true if the task failed before the rollout was last stopped and has had no attempt since.
 bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
                          const struct attempts_row *task, int64_t resumed_ms);
-
-// The stages, for rolling runs and releases (rollout_record.h) alike.
-enum { ROLLOUT_ABSENT_MS = 30 * 1000 }; // a node that has been offline for less is simply awaited
-struct rollout_counts {
-    uint32_t count; // of all nodes, whether or not they have had their turn
-    uint32_t ok_count, failed_count;
-};
-bool rollout_must_stop(struct rollout_counts counts, const struct spread *parts); // too many have failed
-// Returns true if the rollout need not wait for `silent_count` nodes that have fallen silent in their turn,
-// because it would go on even if they had all failed.
-bool rollout_can_spare(struct rollout_counts counts, uint32_t silent_count, const struct spread *parts);
-// Returns how many nodes take their turn next, at least 1: the canaries that still have to succeed, or else a
-// batch.
-uint32_t rollout_batch_count(struct rollout_counts counts, const struct spread *parts);
-// Returns how many nodes have had their turn once the current stage is full.
-uint32_t rollout_stage_end(struct rollout_counts counts, const struct spread *parts);
 
 // Counts the tasks, ended or not, of the fan-out runs that this node has in progress.
 size_t rollout_count_tasks(const struct attempt_table *table);

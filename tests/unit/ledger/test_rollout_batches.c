@@ -1,4 +1,4 @@
-// test_rollout_batches.c - tests how a rolling run counts its tasks from the ledger and sizes the next batch.
+// test_rollout_batches.c - tests how a rolling run counts its tasks from the ledger.
 #include "node/ledger/rollout_batches.h"
 #include "proto/record/definition.h"
 
@@ -70,28 +70,11 @@ static void task_that_failed_before_a_stop_is_repeated_once(void **state)
     attempts_deinit(&known);
 }
 
-static void canaries_go_first_and_may_not_fail(void **state)
-{
-    (void)state;
-    const struct spread parts = {
-        .kind = SPREAD_ROLLING, .canary_count = 2, .batch_percent = 25, .failed_percent = 10};
-    assert_int_equal(rollout_batch_count((struct rollout_counts){20, 1, 0}, &parts), 1);
-    assert_int_equal(rollout_batch_count((struct rollout_counts){20, 2, 0}, &parts), 5);
-    assert_int_equal(rollout_batch_count((struct rollout_counts){3, 2, 0}, &parts), 1);
-    assert_true(rollout_must_stop((struct rollout_counts){20, 1, 1}, &parts));
-    assert_false(rollout_must_stop((struct rollout_counts){20, 2, 2}, &parts));
-    assert_true(rollout_must_stop((struct rollout_counts){20, 2, 3}, &parts));
-    assert_true(rollout_can_spare((struct rollout_counts){20, 2, 1}, 1, &parts));
-    assert_false(rollout_can_spare((struct rollout_counts){20, 2, 1}, 2, &parts));
-    assert_false(rollout_can_spare((struct rollout_counts){20, 0, 0}, 1, &parts));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tasks_are_counted_by_status),
         cmocka_unit_test(task_that_failed_before_a_stop_is_repeated_once),
-        cmocka_unit_test(canaries_go_first_and_may_not_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

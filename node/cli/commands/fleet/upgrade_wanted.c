@@ -7,24 +7,24 @@
 #include "node/cli/files/attachments.h"
 #include "node/cli/files/request_order.h"
 #include "node/cli/output/print.h"
-#include "node/ledger/rollout_batches.h"
+#include "node/ledger/rollout_plan.h"
 
 #define JOB      "katydid-upgrade"
 #define NOT_KEPT "this is not the wanted version for nodes that join later: "
 
 static bool has_succeeded(const struct definition *run, const struct exec_nodes *nodes)
 {
-    const struct rollout_counts counts = {(uint32_t)(nodes->count - exec_nodes_count(nodes, EXEC_LEFT_ALONE)),
-                                          (uint32_t)exec_nodes_count(nodes, EXEC_OK),
-                                          (uint32_t)exec_nodes_count(nodes, EXEC_FAILED)};
-    uint32_t absent_count = 0, silent_count = 0;
+    static const enum plan_standing STANDINGS[EXEC_STATE_COUNT] = {
+        [EXEC_OPEN] = PLAN_ON_TRIAL,      [EXEC_OK] = PLAN_PASSED,        [EXEC_FAILED] = PLAN_FAILED,
+        [EXEC_CANCELLED] = PLAN_EXPECTED, [EXEC_NOT_RUN] = PLAN_EXPECTED, [EXEC_OFFLINE] = PLAN_ABSENT};
+    struct plan plan = {.stages = &run->fanout};
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
-        if (node->state == EXEC_OFFLINE)
-            ++*(node->task.has_run ? &silent_count : &absent_count);
-    if (!counts.ok_count || nodes->is_cancelled || reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
-        return false;
-    return counts.ok_count + counts.failed_count + silent_count + absent_count == counts.count &&
-           rollout_can_spare(counts, silent_count, &run->fanout);
+        if (node->state != EXEC_LEFT_ALONE)
+            plan_add(&plan,
+                     node->state == EXEC_OFFLINE && node->task.has_run ? PLAN_SILENT : STANDINGS[node->state],
+                     NULL);
+    return plan_decide(&plan).step == PLAN_DONE && !nodes->is_cancelled &&
+           !reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED);
 }
 
 static const char *time_of(const struct definition *definition)

@@ -8,7 +8,7 @@
 #include "node/core/jobs/job/live_runs.h"
 #include "node/core/scheduling/rollouts/rollout_arbiter.h"
 #include "node/core/scheduling/scheduler/schedule.h"
-#include "node/ledger/rollout_batches.h"
+#include "node/ledger/rollout_plan.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -74,9 +74,6 @@ static void count_nodes(struct node_list *list, struct arena *arena, struct cont
     size_t count = 0;
     qsort(list->items, list->count, sizeof *list->items, by_group);
     for (const struct control_rollout_node *node = list->items; node < list->items + list->count; node++) {
-        out->total_count++;
-        out->ok_count += node->phase == ROLLOUT_COMMITTED;
-        out->failed_count += node->phase == ROLLOUT_FAILED;
         if ((!count || by_group(node - 1, node)) && count++ < COUNT_OF(groups))
             groups[count - 1] =
                 (struct control_rollout_group){node->version, node->phase, node->is_offline, 0};
@@ -88,24 +85,20 @@ static void count_nodes(struct node_list *list, struct arena *arena, struct cont
 }
 
 static enum control_rollout_state find_state(const struct control_rollout *reply,
-                                             enum rollout_outcome outcome, const struct spread *stages)
+                                             enum rollout_outcome outcome, const struct plan *plan)
 {
-    const struct rollout_counts counts = {reply->total_count, reply->ok_count, reply->failed_count};
     if (outcome != ROLLOUT_OPEN)
         return outcome == ROLLOUT_SUCCEEDED ? CONTROL_ROLLOUT_SUCCEEDED : CONTROL_ROLLOUT_REJECTED;
-    if (rollout_must_stop(counts, stages)) // the arbiter is about to reject it, if it can
+    if (plan_decide(plan).step == PLAN_STOP) // the arbiter is about to reject it, if it can
         return reply->fallback_version && !reply->is_proven ? CONTROL_ROLLOUT_RUNNING
                                                             : CONTROL_ROLLOUT_HALTED;
-    enum control_rollout_state state = reply->ok_count ? CONTROL_ROLLOUT_RUNNING : CONTROL_ROLLOUT_WAITING;
-    for (size_t i = 0; i < reply->group_count; i++) {
-        const enum rollout_phase phase =
-            reply->groups[i].is_offline ? ROLLOUT_HOLDING : reply->groups[i].phase;
-        if (phase == ROLLOUT_BLOCKED)
-            state = CONTROL_ROLLOUT_BLOCKED;
-        else if (phase != ROLLOUT_HOLDING && phase < ROLLOUT_FAILED)
-            return CONTROL_ROLLOUT_RUNNING;
-    }
-    return reply->failed_count && !reply->ok_count ? CONTROL_ROLLOUT_HALTED : state;
+    if (plan->counts[PLAN_EXPECTED] + plan->counts[PLAN_READY] + plan->counts[PLAN_ON_TRIAL])
+        return CONTROL_ROLLOUT_RUNNING;
+    if (reply->failed_count && !reply->ok_count)
+        return CONTROL_ROLLOUT_HALTED;
+    return plan->counts[PLAN_BLOCKED] ? CONTROL_ROLLOUT_BLOCKED
+           : reply->ok_count          ? CONTROL_ROLLOUT_RUNNING
+                                      : CONTROL_ROLLOUT_WAITING;
 }
 
 struct control_rollout rollout_reply_build(const struct schedule *schedule, const struct job *job,
@@ -126,7 +119,13 @@ struct control_rollout rollout_reply_build(const struct schedule *schedule, cons
         reply.node_count = MIN_OF(list.count, (size_t)CONTROL_ROLLOUT_LIST_MAX);
         reply.nodes = arena_keep(arena, list.items, reply.node_count * sizeof *list.items);
     }
+    struct plan plan = {.stages = &jobs_definition(schedule->jobs, job)->stages};
+    for (size_t i = 0; i < list.count; i++)
+        plan_add(&plan, plan_standing_of(list.items[i].phase, list.items[i].is_offline), NULL);
     free(list.items);
-    reply.state = find_state(&reply, rollout->record.outcome, &jobs_definition(schedule->jobs, job)->stages);
+    reply.total_count = plan.node_count;
+    reply.ok_count = plan.counts[PLAN_PASSED];
+    reply.failed_count = plan.counts[PLAN_FAILED];
+    reply.state = find_state(&reply, rollout->record.outcome, &plan);
     return reply;
 }

@@ -1,8 +1,7 @@
 // rollout_arbiter.h - admits the nodes of a rollout stage by stage, and decides its outcome.
 //
-// The stages and the limit on failures are those of a rolling run (ledger/rollout_batches.h). A node that is
-// offline, holding or blocked is passed over, unless it was admitted: the version may be what has silenced
-// it. After a success, late nodes still take turns, but their failures concern only themselves.
+// ledger/rollout_plan.h decides each step. After a success, late nodes still take turns, but their failures
+// concern only themselves.
 #ifndef NODE_CORE_SCHEDULING_ROLLOUTS_ROLLOUT_ARBITER_H
 #define NODE_CORE_SCHEDULING_ROLLOUTS_ROLLOUT_ARBITER_H
 

@@ -24,6 +24,7 @@
 #include "node/core/scheduling/scheduler/silent_nodes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
+#include "node/ledger/rollout_plan.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
@@ -75,13 +76,6 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 
 // --- tasks still to start ---
 
-struct task_item {
-    struct node_id target;
-    uint32_t attempt;
-    bool is_offline, may_sleep;
-    const char *name; // name of the task's node, or "" for any node
-};
-
 struct fanout {
     struct schedule *schedule;
     struct job *job;
@@ -91,7 +85,7 @@ struct fanout {
     bool has_items; // that version has `each`
     struct rollout rollout;
     int64_t resumed_ms;     // see find_resumed_ms()
-    struct task_item *rest; // owned
+    struct plan_turn *rest; // owned
     size_t rest_count, rest_capacity;
     uint32_t count;      // total number of tasks
     uint32_t free_count; // numbered tasks that may be claimed now
@@ -102,20 +96,7 @@ static const struct attempts_row *row_of(const struct fanout *fanout)
     return attempts_find(&fanout->job->attempts, &fanout->key);
 }
 
-static struct rollout_counts counts_of(const struct fanout *fanout)
-{
-    return (struct rollout_counts){fanout->count, fanout->rollout.tasks.ok_count,
-                                   fanout->rollout.fresh_count};
-}
-
-// Returns true if a rollout may go on without its lost and open tasks, and `more_count` further silent nodes.
-static bool can_spare(const struct fanout *fanout, uint32_t more_count)
-{
-    const uint32_t count = fanout->rollout.lost_count + fanout->rollout.tasks.open_count + more_count;
-    return !count || rollout_can_spare(counts_of(fanout), count, &fanout->parts);
-}
-
-static void add_if_new(struct fanout *fanout, struct task_item item)
+static void add_if_new(struct fanout *fanout, struct plan_turn item)
 {
     struct attempts_key key = fanout->key;
     key.target = item.target;
@@ -128,22 +109,6 @@ static void add_if_new(struct fanout *fanout, struct task_item item)
     item.attempt = task ? attempts_last_attempt(task) + 1 : 1;
     fanout->count += !task;
     *APPEND(fanout->rest, fanout->rest_count, fanout->rest_capacity) = item;
-}
-
-// Compares tasks for start order: retries first, then by node name. Nodes that may sleep follow the others,
-// because they make poor canaries. Tasks for offline nodes come last, which gives those nodes time to come
-// back.
-static int by_start_order(const void *left, const void *right)
-{
-    const struct task_item *a = left, *b = right;
-    if (a->is_offline != b->is_offline)
-        return a->is_offline - b->is_offline;
-    if ((a->attempt > 1) != (b->attempt > 1))
-        return (b->attempt > 1) - (a->attempt > 1);
-    if (a->may_sleep != b->may_sleep)
-        return a->may_sleep - b->may_sleep;
-    int order = strcmp(a->name, b->name);
-    return order ? order : memcmp(&a->target, &b->target, sizeof a->target);
 }
 
 // Returns true if the node is offline, or has only just returned and may still lack the records for its task.
@@ -173,14 +138,13 @@ static void list_nodes(struct fanout *fanout)
             directory_node_labelled_ms(node, &jobs_definition(schedule->jobs, fanout->job)->where) <=
                 begun_ms &&
             placement_allows(schedule->jobs, &fanout->key, &node->id))
-            add_if_new(fanout, (struct task_item){.target = node->id,
+            add_if_new(fanout, (struct plan_turn){.target = node->id,
                                                   .name = node->name,
                                                   .may_sleep = fleet_may_sleep(schedule->fleet, &node->id),
                                                   .is_offline = is_absent(fanout, &node->id)});
     if (rollout_awaits_nodes(row_of(fanout))) // one that is no longer selected has still missed the run
         fanout->count = MAX_OF(fanout->count, (uint32_t)attempts_last_ended(row_of(fanout))->awaited_total);
-    if (fanout->rest_count)
-        qsort(fanout->rest, fanout->rest_count, sizeof *fanout->rest, by_start_order);
+    plan_sort(fanout->rest, fanout->rest_count);
 }
 
 // Lists the numbered tasks still to start. While some are open, it stops at those that can be claimed now.
@@ -194,7 +158,7 @@ static void list_numbers(struct fanout *fanout)
         if (fanout->has_items && known && node_id_equal(&known->key.target, &target)) // saves a search
             known = attempts_next_task(table, &fanout->key, known);
         else
-            add_if_new(fanout, (struct task_item){.target = target, .name = ""});
+            add_if_new(fanout, (struct plan_turn){.target = target, .name = ""});
     }
 }
 
@@ -458,18 +422,6 @@ static void stop_for_node(struct fanout *fanout, const struct node_id *node)
             reason_make(REASON_ROLLOUT_NODE_DIED, fleet_node_name(fanout->schedule->fleet, node)).packed);
 }
 
-// Returns false if the rollout must wait for a node that has finished its task.
-static bool check_finished_nodes(struct fanout *fanout)
-{
-    const struct silent_nodes silent = silent_find_finished(fanout->schedule, fanout->job, row_of(fanout),
-                                                            fanout->parts.canary_count, fanout->resumed_ms);
-    if (!silent.has_canary && can_spare(fanout, silent.count))
-        return !silent.has_suspect;
-    if (!silent.is_recent)
-        stop_for_node(fanout, &silent.node);
-    return false;
-}
-
 // Gives a rollout whose remaining nodes are all offline an interim result, and claims the attempt under which
 // it continues when they return.
 static void await_nodes(struct fanout *fanout)
@@ -495,31 +447,51 @@ static bool is_in_blackout(const struct job *job, int64_t at_ms)
     return blackout_explain(job, at_ms).packed[0];
 }
 
+// Says where each node of a rolling run stands. Its open tasks must all be on offline nodes. A finished node
+// may be offline during the pause between two stages, as for a reboot.
+static struct plan plan_rollout(const struct fanout *fanout, bool is_pausing)
+{
+    const struct rollout *rollout = &fanout->rollout;
+    struct plan plan = {.stages = &fanout->parts,
+                        .counts = {[PLAN_LOST] = rollout->lost_count + rollout->tasks.open_count,
+                                   [PLAN_FAILED] = rollout->fresh_count},
+                        .examples[PLAN_LOST] = rollout->lost};
+    if (is_pausing)
+        plan.counts[PLAN_PASSED] = rollout->tasks.ok_count;
+    else
+        silent_add_finished(&plan, fanout->schedule, fanout->job, row_of(fanout), fanout->resumed_ms);
+    for (size_t i = 0; i < fanout->rest_count; i++)
+        plan_add(&plan, fanout->rest[i].is_offline ? PLAN_ABSENT : PLAN_READY, NULL);
+    plan.node_count = fanout->count; // with the skipped tasks
+    return plan;
+}
+
 static void advance_rollout(struct fanout *fanout)
 {
     const struct rollout *rollout = &fanout->rollout;
     const struct attempt *ended = attempts_last_ended(row_of(fanout));
-    int64_t wall_ms = fanout->schedule->self->wall_ms;
-    int64_t next_ms = rollout->ended_ms ? rollout->ended_ms + (int64_t)fanout->parts.wait_ms : 0;
-    if (rollout_is_stopped(row_of(fanout), fanout->resumed_ms) && !ended->awaits_silent)
+    const int64_t wall_ms = fanout->schedule->self->wall_ms;
+    if (fanout->job->suspension ||
+        (rollout_is_stopped(row_of(fanout), fanout->resumed_ms) && !ended->awaits_silent))
         return;
-    if (rollout_must_stop(counts_of(fanout), &fanout->parts)) {
+    const bool is_pausing =
+        (fanout->parts.wait_ms && wall_ms < rollout->ended_ms + (int64_t)fanout->parts.wait_ms) ||
+        (ended && wall_ms <= ended->ended_ms);
+    const struct plan plan = plan_rollout(fanout, is_pausing);
+    const struct plan_decision decision = plan_decide(&plan);
+    if (rollout->tasks.open_count && decision.step != PLAN_NEXT_STAGE)
+        return; // the run gets no result before its tasks
+    if (decision.step == PLAN_STOP)
         stop_rollout(fanout, "");
-        return;
-    }
-    if (!can_spare(fanout, 0)) {
-        stop_for_node(fanout, &rollout->lost);
-        return;
-    }
-    if ((fanout->parts.wait_ms && wall_ms < next_ms) || (ended && wall_ms <= ended->ended_ms) ||
-        !check_finished_nodes(fanout))
-        return;
+    else if (decision.step == PLAN_STOP_FOR_LOST)
+        stop_for_node(fanout, &plan.examples[PLAN_LOST]);
     // A node returns at a time that nobody chose, so its task waits even if an operator began the rollout
-    if (rollout_awaits_nodes(row_of(fanout)) && is_in_blackout(fanout->job, wall_ms))
+    else if (is_pausing || (rollout_awaits_nodes(row_of(fanout)) && is_in_blackout(fanout->job, wall_ms)))
         return;
-    if (!fanout->rest[0].is_offline)
-        claim_batch(fanout, rollout_batch_count(counts_of(fanout), &fanout->parts));
-    else if (!ended || !ended->awaited_total || rollout->claimed_ms > ended->ended_ms)
+    else if (decision.step == PLAN_NEXT_STAGE)
+        claim_batch(fanout, decision.stage_size);
+    else if (decision.step >= PLAN_AWAIT_OPERATOR &&
+             (!rollout_awaits_nodes(row_of(fanout)) || rollout->claimed_ms > ended->ended_ms))
         await_nodes(fanout);
 }
 
@@ -549,17 +521,16 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
         task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start ? deadline_ms(fanout) : 0);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, MIN_OF(fanout->rest_count, (size_t)fanout->free_count));
-    else if (fanout->rollout.tasks.open_count &&
-             !(has_more && !fanout->rest[0].is_offline && can_spare(fanout, 0)))
+    else if (has_more)
+        advance_rollout(fanout);
+    else if (fanout->rollout.tasks.open_count)
         return;
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
     else if (fanout->has_items && !fanout->count)
         end_fanout(fanout, LEDGER_OK, "");
-    else if (!has_more)
+    else
         end_fanout(fanout, status_of(fanout, LEDGER_MISSED), has_rest || !fanout->count ? why.packed : "");
-    else if (!fanout->job->suspension)
-        advance_rollout(fanout);
 }
 
 // Writes the run's claim again if it should name another version of the job, because the tasks follow that

@@ -2,7 +2,7 @@
 // on N nodes or rolling.
 //
 // A fan-out run is claimed, delayed and checked like any due time. Instead of entering the run queue, it
-// claims its tasks, all at once or in batches (ledger/rollout_batches.h), each for the node where it belongs
+// claims its tasks, all at once or in batches (ledger/rollout_plan.h), each for the node where it belongs
 // (remote_dispatch.h). Tasks are retried and recovered like any attempt. When none is left, the owner writes
 // the result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use
 // that result. If a lost task succeeds later, runs/record_closer.c corrects that result to ok.

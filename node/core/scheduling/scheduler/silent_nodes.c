@@ -5,32 +5,42 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/rollout_batches.h"
+#include "node/ledger/rollout_plan.h"
 #include "proto/record/definition.h"
 
-struct silent_nodes silent_find_finished(const struct schedule *schedule, const struct job *job,
-                                         const struct attempts_row *run, uint32_t canary_count,
-                                         int64_t resumed_ms)
+static enum plan_standing standing_of_finished(const struct schedule *schedule, const struct node_id *node,
+                                               bool is_canary)
 {
     const struct fleet *fleet = schedule->fleet;
-    const int64_t canaries_ms = rollout_canaries_ms(&job->attempts, run, canary_count);
-    struct silent_nodes silent = {0};
+    if (fleet_is_expelled(fleet, node) || node_id_equal(node, &schedule->self->id) ||
+        (fleet_may_sleep(fleet, node) && !is_canary))
+        return PLAN_PASSED;
+    if (fleet_is_offline(fleet, node))
+        return fleet_silent_ms(fleet, node) < PLAN_ABSENT_MS ? PLAN_SILENT : PLAN_LOST;
+    return fleet_state_of(fleet, node) == FLEET_ALIVE ? PLAN_PASSED : PLAN_ON_TRIAL;
+}
+
+void silent_add_finished(struct plan *plan, const struct schedule *schedule, const struct job *job,
+                         const struct attempts_row *run, int64_t resumed_ms)
+{
+    const int64_t canaries_ms = rollout_canaries_ms(&job->attempts, run, plan->stages->canary_count);
+    struct node_id canary = {0};
     for (const struct attempts_row *task = NULL;
          (task = attempts_next_task(&job->attempts, &run->key, task));) {
-        const struct node_id *node = &task->key.target;
+        if (run_status_so_far(task) != LEDGER_OK)
+            continue;
         const bool is_canary = rollout_is_canary(task, canaries_ms);
-        if (!rollout_is_watched(run, task, resumed_ms) || fleet_is_expelled(fleet, node) ||
-            node_id_equal(node, &schedule->self->id) || (fleet_may_sleep(fleet, node) && !is_canary))
-            continue;
-        if (!fleet_is_offline(fleet, node)) {
-            silent.has_suspect |= fleet_state_of(fleet, node) != FLEET_ALIVE;
-            continue;
-        }
-        if (!silent.count++ || is_canary)
-            silent.node = *node;
-        silent.has_canary |= is_canary;
-        silent.is_recent |= fleet_silent_ms(fleet, node) < ROLLOUT_ABSENT_MS;
+        const enum plan_standing standing = rollout_is_watched(run, task, resumed_ms)
+                                                ? standing_of_finished(schedule, &task->key.target, is_canary)
+                                                : PLAN_PASSED;
+        plan_add(plan, standing, &task->key.target);
+        plan->doubted_count += standing != PLAN_PASSED;
+        if (is_canary && (standing == PLAN_SILENT || standing == PLAN_LOST))
+            canary = task->key.target;
     }
-    return silent;
+    plan->has_silent_canary = !node_id_is_zero(&canary);
+    if (plan->has_silent_canary)
+        plan->examples[PLAN_LOST] = canary;
 }
 
 bool silent_hold_all_open(const struct schedule *schedule, const struct job *job,

@@ -7,21 +7,13 @@
 
 struct attempts_row;
 struct job;
+struct plan;
 struct schedule;
 
-struct silent_nodes {
-    uint32_t count;
-    struct node_id node; // one of them; a canary if there is one
-    bool has_canary;
-    bool is_recent;   // one has been offline for less than ROLLOUT_ABSENT_MS
-    bool has_suspect; // a further node may turn out to be offline
-};
-
-// Returns the nodes that have finished their task and are offline. One that may sleep counts only as a
-// canary.
-struct silent_nodes silent_find_finished(const struct schedule *schedule, const struct job *job,
-                                         const struct attempts_row *run, uint32_t canary_count,
-                                         int64_t resumed_ms);
+// Adds the run's successful tasks to the plan. One whose node has since gone offline has not passed. A node
+// that may sleep is judged so only as a canary.
+void silent_add_finished(struct plan *plan, const struct schedule *schedule, const struct job *job,
+                         const struct attempts_row *run, int64_t resumed_ms);
 // Returns true if the open tasks are all on offline nodes. With files, such a task may stay open for minutes,
 // because its node can resume the transfer (failover_recovery.c).
 bool silent_hold_all_open(const struct schedule *schedule, const struct job *job,
