@@ -272,6 +272,11 @@ bool definition_needs_deliveries(const struct definition *definition)
            webhook->allows_get || (stream && (stream->quiet_ms || stream->throttle_ms));
 }
 
+bool definition_stages_files(const struct definition *definition)
+{
+    return !definition->is_upgrade;
+}
+
 bool definition_has_files(const struct definition *definition)
 {
     const struct definition_files *files = &definition->files;

@@ -348,6 +348,9 @@ bool definition_needs_deliveries(const struct definition *definition);
 bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
 bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
 bool definition_needs_trees(const struct definition *definition);
+// Returns true if a node gets all attached files before the command starts. Otherwise the command downloads
+// the part that it needs, as an upgrade does with this node's binary.
+bool definition_stages_files(const struct definition *definition);
 bool definition_has_each(const struct definition *definition);           // and for FEATURES_EACH
 uint32_t definition_item_count_max(const struct definition *definition); // of a job with `each`
 // And for FEATURES_KILL_SETTINGS. `control-group` does not need it, because that is what 1.1.0 does.

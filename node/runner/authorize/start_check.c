@@ -108,7 +108,7 @@ static void init_check(struct check *check, const struct check_context *context,
     identify_occurrence(check);
     check_add_defaults(check);
     check->command_hash = hash_command(&check->definition);
-    if (check->definition.is_upgrade) // its command downloads only what this node needs
+    if (!definition_stages_files(&check->definition))
         check->definition.files = (struct definition_files){0};
 }
 

@@ -106,10 +106,10 @@ static bool has_ended(const struct jobs *jobs, const struct job *job, const stru
     return files->task_count >= count || has_expired;
 }
 
-// Returns true if this node runs the job with all its files. An upgrade downloads only this node's binary.
+// Returns true if this node runs the job with all its files.
 static bool needs_whole(struct jobs *jobs, const struct job *job)
 {
-    return jobs_runs_on(jobs, job, &jobs->self->id) && !jobs_definition(jobs, job)->is_upgrade;
+    return jobs_runs_on(jobs, job, &jobs->self->id) && definition_stages_files(jobs_definition(jobs, job));
 }
 
 static enum need need_of_transient(struct jobs *jobs, const struct job *job, const struct effect_files *files)

@@ -505,11 +505,12 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
                        jobs_definition(schedule->jobs, job)->on_lost != DEFINITION_ON_LOST_REPORT ||
                        job->spec.is_at_most_once))
         return claim.wait != REASON_NONE;
-    // An upgrade that went back on this node has itself cost the records, but the runner still has its
-    // result.
+    // A rolling run's own task may have cost this node its records, as by restoring them, but the runner
+    // still has its result. Going on is safe if no lost task is repeated.
     struct attempts_key own_task = due->key;
     own_task.target = schedule->self->id;
-    if (state == EVIDENCE_ABANDONED && jobs_definition(schedule->jobs, job)->is_upgrade &&
+    if (state == EVIDENCE_ABANDONED && job->spec.fanout_kind == SPREAD_ROLLING &&
+        jobs_definition(schedule->jobs, job)->on_lost == DEFINITION_ON_LOST_REPORT &&
         attempts_find(&job->attempts, &own_task))
         return false;
     if (state == EVIDENCE_AWAITED)
