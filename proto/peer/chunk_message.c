@@ -67,7 +67,7 @@ static void map_layout(struct wire *wire, struct chunk_map *map)
     for (size_t i = 0; i < map->pending_count && i < COUNT_OF(map->pending); i++)
         WIRE_NUMBER(wire, map->pending[i], 4);
     wire_blob(wire, &map->bitmap, 2);
-    wire_check(wire, map->kind <= CHUNK_MAP_OFFER && map->state <= CHUNK_MAP_FAILED &&
+    wire_check(wire, map->kind <= CHUNK_MAP_OFFER && map->state <= CHUNK_MAP_DEFERRED &&
                          map->pending_count <= COUNT_OF(map->pending));
     wire_check(wire, map->content.size_bytes && map->content.size_bytes <= CONTENT_SIZE_MAX &&
                          map->held_bytes <= map->content.size_bytes);

@@ -40,8 +40,9 @@ enum chunk_map_state {
     CHUNK_MAP_PARTIAL,
     CHUNK_MAP_COMPLETE,
     CHUNK_MAP_BUSY,     // the sender serves too many workers
-    CHUNK_MAP_NO_SPACE, // this and the next: the sender has given up
+    CHUNK_MAP_NO_SPACE, // from here on, the sender has given up
     CHUNK_MAP_FAILED,
+    CHUNK_MAP_DEFERRED, // until the job's conditions hold; only to a node with FEATURES_ROLLOUTS
 };
 
 enum { CHUNK_MAP_PENDING_COUNT_MAX = 12 };

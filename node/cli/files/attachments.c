@@ -262,6 +262,10 @@ static int await_all(struct attachments *attachments, struct client *client,
                                   name_short_job(stream.job),
                                   client->end.unreachable_count ? client->end.unreachable[0] : "its replicas",
                                   content_stream_explain(client, outcome));
+        else if (action == CONTROL_CONTENT_REPLICATE && client->end.unreachable_count)
+            print_notice("replica %s downloads the files of %s only once its --when conditions hold; keep "
+                         "this node online until then",
+                         client->end.unreachable[0], name_short_job(stream.job));
     }
     return status;
 }

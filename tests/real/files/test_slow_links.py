@@ -86,8 +86,14 @@ class SlowLinks(fleet_case.FleetCase):
         self.assertEqual(copy.read_bytes(), source.read_bytes())
 
     def test_a_download_obeys_the_conditions(self):
+        self.obey_conditions("--worker")
+
+    def test_the_download_of_a_replica_obeys_them_too(self):
+        self.obey_conditions()
+
+    def obey_conditions(self, *role):
         origin = self.fleet.first_node("origin")
-        device = self.fleet.join("device", origin, "--worker")
+        device = self.fleet.join("device", origin, *role)
         tc, ip = self.slow_down(origin), ["ip", "-n", self.fleet.network.name_of(device.index), "link"]
         for words in "add wifi type veth peer name far", "set far up":
             subprocess.run([*ip, *words.split()], check=True)

@@ -6,6 +6,7 @@
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/content/swarm.h"
 #include "node/core/jobs/job/jobs.h"
+#include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 #include <string.h>
 
@@ -111,4 +112,15 @@ void content_state_reserve(struct contents *contents, const struct content_reque
         contents,
         (struct effect_query){.kind = EFFECT_QUERY_CONTENT, .job = request->job, .cause = request->ref.hash},
         on_done, context);
+}
+
+bool content_state_obeys_conditions(struct jobs *jobs, const char *name)
+{
+    const struct job *job = jobs_find_present(jobs, name);
+    const struct definition *definition = job && !transient_is_job(name) ? jobs_definition(jobs, job) : NULL;
+    for (size_t i = 0; definition && i < definition->when.count; i++)
+        if (definition->when.items[i].kind == CONDITIONS_LINK ||
+            definition->when.items[i].kind == CONDITIONS_UNMETERED)
+            return jobs_runs_on(jobs, job, &jobs->self->id);
+    return false;
 }

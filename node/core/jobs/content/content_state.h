@@ -75,6 +75,9 @@ bool content_state_is_deferred(const struct contents *contents, const struct byt
 // Writes one of the EFFECT_WRITE_CONTENT kinds, unless the disk is full.
 void content_state_write(struct contents *contents, enum effect_write_kind kind,
                          const struct content_request *request);
+// Returns true if this node runs the job, and its conditions name a link. Even as a replica, the node then
+// downloads only while they hold.
+bool content_state_obeys_conditions(struct jobs *jobs, const char *name);
 // Returns the first byte of the answer to EFFECT_QUERY_CONTENT. Deferred content is absent.
 enum effect_content_state content_state_of(const struct bytes *row);
 

@@ -19,6 +19,8 @@
 #include "proto/local/runner_frame.h"
 #include "proto/record/transient_job.h"
 
+#define MODULE file_keeper
+
 enum {
     FETCH_COUNT = BOUND(8, 2), // at a time, and for one job
     SLOW_MS = 5000,            // an older fetch makes way for other jobs, up to three times that count
@@ -170,7 +172,8 @@ static bool poll_sensors(struct contents *contents, struct kept_job *kept, const
 {
     struct self *self = contents->self;
     const struct conditions *when = &jobs_definition(contents->jobs, job)->when;
-    if (when->count == (conditions_command(when) ? 1 : 0) || is_replica(contents->jobs, job))
+    if (when->count == (conditions_command(when) ? 1 : 0) ||
+        (is_replica(contents->jobs, job) && !content_state_obeys_conditions(contents->jobs, job->name)))
         return true;
     if (self->now_ms >= kept->sense_ms) {
         kept->sense_ms = self->now_ms + SENSE_RETRY_MS;
@@ -184,11 +187,12 @@ static bool poll_sensors(struct contents *contents, struct kept_job *kept, const
 
 void keeper_on_sensors(struct contents *contents, const struct hash *definition, bool do_hold)
 {
-    const struct job *job = jobs_find_by_definition(contents->jobs, definition);
+    struct job *job = jobs_find_by_definition(contents->jobs, definition);
     const uint64_t now_ms = contents->self->now_ms;
     size_t at;
     if (!job || !contents->keeper || !find(contents->keeper, job->name, &at))
         return;
+    OWN(job, defers_download) = !do_hold;
     contents->keeper->jobs[at]->allowed_ms = do_hold ? now_ms + SENSE_WAIT_MS : 0;
     contents->keeper->jobs[at]->sense_ms = now_ms + (do_hold ? SENSE_MS : SENSE_WAIT_MS);
     keeper_review(contents, job->name);
@@ -230,7 +234,10 @@ static void on_fetched(void *context, const struct content_result *result)
     lane->fetch_count--;
     lane->outcome = MAX_OF(lane->outcome, result->outcome);
     if (fetch->is_handover) { // the replica reports its own failure
-        fetch->kept->attached[lane - fetch->kept->lanes].is_handed_over = result->outcome == CONTENT_FOUND;
+        const bool is_done = result->outcome == CONTENT_FOUND && node_id_is_zero(&result->node);
+        fetch->kept->attached[lane - fetch->kept->lanes].is_handed_over = is_done;
+        if (!is_done && lane->outcome == CONTENT_FOUND)
+            lane->outcome = CONTENT_UNREACHABLE;
     } else if (result->outcome != CONTENT_FOUND) {
         lane->has_failed |= !is_excused(contents, &fetch->executor, result->outcome);
         if (lane->has_failed && !lane->failing_ms)

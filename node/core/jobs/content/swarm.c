@@ -276,7 +276,7 @@ static const struct picker_partner *find_slowest(const struct swarm *swarm)
     const struct picker_partner *slowest = NULL;
     for (size_t i = 0; i < swarm->picker.partner_count; i++) {
         const struct picker_partner *partner = &swarm->picker.partners[i];
-        if (partner->map.state == CHUNK_MAP_COMPLETE)
+        if (partner->map.state == CHUNK_MAP_COMPLETE || (slowest && partner->map.state == CHUNK_MAP_DEFERRED))
             continue;
         if (!slowest || slowest->map.state >= CHUNK_MAP_NO_SPACE ||
             (partner->map.state < CHUNK_MAP_NO_SPACE && partner->map.held_bytes < slowest->map.held_bytes))
@@ -302,9 +302,13 @@ static void seed(struct swarm *swarm)
     else if (FIND_BY(swarm->picker.partners, swarm->picker.partner_count, map.state, &complete))
         settle(swarm, SWARM_TO_ONE_REPLICA, CONTENT_FOUND);
     const struct picker_partner *slowest = swarm->waiter_count ? find_slowest(swarm) : NULL;
-    if (!slowest)
-        finish(swarm, CONTENT_FOUND, (struct node_id){{0}});
-    else if (slowest->map.state == CHUNK_MAP_NO_SPACE)
+    if (!slowest || slowest->map.state == CHUNK_MAP_DEFERRED) {
+        const struct node_id deferring = slowest ? slowest->node : (struct node_id){{0}};
+        settle(swarm, SWARM_TO_ONE_REPLICA, CONTENT_UNREACHABLE);
+        finish(swarm, CONTENT_FOUND, deferring);
+        return;
+    }
+    if (slowest->map.state == CHUNK_MAP_NO_SPACE)
         finish(swarm, CONTENT_NO_SPACE, slowest->node);
     else if (slowest->map.state == CHUNK_MAP_FAILED ||
              swarm->contents->self->now_ms >= swarm->progress_ms + SWARM_STALL_MS)
@@ -629,6 +633,30 @@ static void update_partner(struct swarm *swarm, const struct node_id *from, cons
     wake(swarm, 0);
 }
 
+// Begins to fetch offered attachments. Returns false if it has answered that the job's conditions forbid
+// that.
+static bool accept_offer(struct contents *contents, const struct node_id *from, const struct chunk_map *map)
+{
+    struct jobs *jobs = contents->jobs;
+    const struct node_id owner = owner_of(jobs, map->job, &map->content);
+    const struct content_request request = {.job = map->job, .ref = map->content, .hint = *from};
+    if (node_id_is_zero(&owner))
+        return true;
+    if (!content_state_obeys_conditions(jobs, map->job) ||
+        fleet_lacks_feature(jobs->fleet, from, FEATURES_ROLLOUTS)) {
+        get_swarm(contents, &request)->offered_ms = contents->self->now_ms;
+        return true;
+    }
+    if (find_swarm(contents, map->job, &map->content)) // file_keeper.h begins and ends it
+        get_swarm(contents, &request);
+    if (!jobs_find(jobs, map->job)->defers_download)
+        return true;
+    struct chunk_map reply = {.state = CHUNK_MAP_DEFERRED, .content = map->content};
+    memcpy(reply.job, map->job, sizeof reply.job);
+    chunk_server_send_map(contents, from, &reply);
+    return false;
+}
+
 bool swarm_on_map(struct contents *contents, const struct node_id *from, struct bytes body)
 {
     struct chunk_map map;
@@ -640,11 +668,8 @@ bool swarm_on_map(struct contents *contents, const struct node_id *from, struct 
         map.kind != CHUNK_MAP_OFFER && worker_only_takes_files(contents->jobs, from, map.job);
     if (!is_taker && !worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_MAP, map.job))
         return true;
-    const struct node_id owner =
-        map.kind == CHUNK_MAP_OFFER ? owner_of(contents->jobs, map.job, &map.content) : (struct node_id){{0}};
-    if (!node_id_is_zero(&owner))
-        get_swarm(contents, &(struct content_request){.job = map.job, .ref = map.content, .hint = *from})
-            ->offered_ms = contents->self->now_ms;
+    if (map.kind == CHUNK_MAP_OFFER && !accept_offer(contents, from, &map))
+        return true;
     struct swarm *swarm = find_swarm(contents, map.job, &map.content);
     if (swarm)
         update_partner(swarm, from, &map);

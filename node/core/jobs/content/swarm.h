@@ -17,9 +17,11 @@ enum swarm_goal {
 };
 
 // Reserves space for the content, fetches what is missing, and calls back. Uses `job`, `ref` and `hint` of
-// the request. Returns an id, which is not 0.
+// the request. Returns an id, which is not 0. SWARM_TO_ALL_REPLICAS succeeds without a replica that waits for
+// its conditions, and names it in the result.
 uint64_t swarm_fetch(struct contents *contents, const struct content_request *request, enum swarm_goal goal,
                      content_callback *on_done, void *context);
+
 // Withdraws a request, without its callback. A fetch that nothing waits for stops. An unknown id is ignored.
 void swarm_cancel(struct contents *contents, uint64_t id);
 

@@ -259,6 +259,8 @@ struct job {
     WRITTEN_BY(jobs, uint8_t, awake_count);      // rounds of housekeeping that it gets before it may rest
     // A run made of several tasks may be in progress (scheduler/fanout.h)
     WRITTEN_BY(fanout, bool, has_open_fanout);
+    // The job's conditions forbade a download when the runner was last asked
+    WRITTEN_BY(file_keeper, bool, defers_download);
     // The runner has been sent a definition of this job (scheduler/launch_request.h)
     WRITTEN_BY(launch_request, bool, is_sent_to_runner);
     // At the latest takeover, fewer nodes were eligible than the job has replicas, so any node may be a
