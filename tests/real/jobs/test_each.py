@@ -1,11 +1,20 @@
 # test_each.py - jobs with `each`: one task for each item of an upstream job's list.
 import collections
+import contextlib
 import pathlib
+import sqlite3
 
 import fleet
 import fleet_case
 import released
+import store_files
 import suite
+
+
+def stored_ids(node):
+    with contextlib.suppress(sqlite3.DatabaseError, FileNotFoundError):  # a write has torn the copy
+        return frozenset().union(*store_files.ledger_ids(node))
+    return frozenset()
 
 
 class Each(fleet_case.FleetCase):
@@ -125,15 +134,19 @@ class Each(fleet_case.FleetCase):
 
     @suite.slow
     def test_owner_dies_and_many_items_are_retried(self):
-        self.join("b")
-        self.join("c")
-        self.define("until [ $KATYDID_SHARD -lt 300 -o -e gate ]; do sleep 0.1; done; test $((KATYDID_SHARD % 256)) != 0 -o -e fixed",
+        b, c = self.join("b"), self.join("c")
+        self.define("until [ $KATYDID_SHARD -lt 300 -o -e gate ]; do sleep 0.5; done; test $((KATYDID_SHARD % 256)) != 0 -o -e fixed",
                     "--not-node", "a")
         items = [f"photos/{n:0100}.jpg" for n in range(700)]
         self.write(items)
         self.a.run("run", "list")
         fleet.wait_until(lambda: len(self.lines("starts")) > 300, 60, "the tasks reach the gate")
-        self.fleet.node(self.a.ask("owner", "work")["owner"]).kill()
+        owner = self.fleet.node(self.a.ask("owner", "work")["owner"])
+        # A task whose result dies with the owner runs again, so the first hundred must have reached the other node.
+        fleet.wait_until(lambda: all(task["outcome"] for task in self.a.runs("work", status=None)[0]["tasks"][:100]), 60, "they have ended")
+        written = fleet.wait_until(lambda: stored_ids(owner), 60, "the owner's records are read")
+        fleet.wait_until(lambda: written <= stored_ids(c if owner is b else b), 60, "they are replicated")
+        owner.kill()
         (self.here / "gate").touch()
         fleet.wait_until(lambda: self.a.runs("work", status=None)[0]["outcome"], 120, "the run has failed")
         before = collections.Counter(self.lines("starts"))
