@@ -48,6 +48,15 @@ struct permission_request permission_for_definition(const struct definition *def
                                        .authority_number = definition->authority_number};
 }
 
+struct permission_request permission_for_fallback(const struct definition *current,
+                                                  const struct definition *fallback)
+{
+    struct permission_request request = permission_for_definition(current);
+    request.user = fallback->user;
+    request.needs_unrestricted |= fallback->is_upgrade;
+    return request;
+}
+
 struct permission_request permission_for_secret(const struct secret *secret)
 {
     return (struct permission_request){.action = SCOPE_DEFINE,

@@ -56,6 +56,10 @@ struct secret;
 // Returns the permissions needed to sign a definition; the result points into it. The job's own selector must
 // include the signer's labels, so that the job stays on those nodes when another operator signs it again.
 struct permission_request permission_for_definition(const struct definition *definition);
+// Returns the permissions needed to name `fallback` in `current`, which can start that version as its own
+// user. The result points into both.
+struct permission_request permission_for_fallback(const struct definition *current,
+                                                  const struct definition *fallback);
 // Returns the permissions needed to sign a secret: `define` in its namespace. The result points into it.
 struct permission_request permission_for_secret(const struct secret *secret);
 // The same for a pause or resume, which needs `pause`, and for a deletion, which needs `define`.

@@ -107,8 +107,9 @@ struct table_job_own table_job_find_own(const struct table_job *job, const struc
 bool table_job_is_last_good(const struct table_record *record);
 // Returns that version, or NULL if it is not stored or its signer has lost permission.
 const struct table_record *table_job_last_good(const struct table_job *job);
-// Returns true if `record` is that version, and runs where the active definition does. That needs one signer
-// for both, or a key could move another's command to further nodes.
+// Returns true if `record` is that version, and runs on the peers that the active definition selects. That
+// needs one signer for both, or a key could move another's command to further nodes. A worker gets no version
+// that does not select it.
 bool table_job_moves_last_good(const struct table_record *record);
 // Returns the job's newest outline, or NULL if there is none or a later definition or deletion is known.
 const struct table_record *table_job_outline(const struct table_job *job);

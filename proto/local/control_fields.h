@@ -251,7 +251,7 @@
     FIELD(2, BOOL, is_proven, NULL) /* the release has succeeded, perhaps with earlier secrets */\
     FIELD(3, BOOL, is_own_only, "own_only") /* a worker knows the state of no other node */\
     FIELD(4, U64, fallback_version, NULL) /* 0 unless the fallback is known and authorized */\
-    FIELD(5, ID, fallback_signer, NULL, node_id)\
+    FIELD(5, BYTES, fallback, NULL, LIMIT_RECORD_SIZE_MAX) /* its envelope, if the job was asked for by name */\
     FIELD(6, U32, total_count, "node_count")\
     FIELD(7, U32, ok_count, "nodes_ok")\
     FIELD(8, U32, failed_count, "nodes_failed")\

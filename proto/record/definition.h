@@ -348,6 +348,7 @@ bool definition_needs_deliveries(const struct definition *definition);
 bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
 bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
 bool definition_needs_trees(const struct definition *definition);
+#define DEFINITION_UPGRADE_CHECK "UPGRADE_CHECK" // the variable that holds the check of an upgrade
 // Returns true if a node gets all attached files before the command starts. Otherwise the command downloads
 // the part that it needs, as an upgrade does with this node's binary.
 bool definition_stages_files(const struct definition *definition);

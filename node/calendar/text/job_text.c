@@ -138,6 +138,11 @@ void job_text_side_commands(const struct definition *definition, struct buffer *
     const char *condition = conditions_command(&definition->when);
     if (condition)
         buffer_add_format(out, " (condition: %s)", condition);
+    if (definition->is_upgrade)
+        buffer_add_text(out, " (an upgrade, which runs as the agent's user)");
+    for (size_t i = 0; definition->is_upgrade && i < definition->environment_count; i++)
+        if (strcmp(definition->environment[i].key, DEFINITION_UPGRADE_CHECK) == 0)
+            buffer_add_format(out, " (check: %s)", definition->environment[i].value);
     if (definition->check)
         buffer_add_format(out, " (check: %s)", definition->check);
     for (size_t i = 0; i < definition->trigger_count; i++)

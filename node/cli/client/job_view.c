@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/client/sign.h"
+#include "node/cli/client/sign_gate.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "proto/record/incarnation.h"
@@ -105,12 +107,41 @@ int job_view_check_supported(const struct job_view *view)
         name_short_job(view->job), feature);
 }
 
-void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret)
+// Returns true if `signer` may take the job's fallback over unseen. Another key must have
+// named its own version, or the one just before and within its scope: it could otherwise have this key
+// sign for any retired version.
+static bool may_inherit_fallback(const struct signer *signer, const struct job_view *view)
 {
+    const struct trust_definition *base = &view->signed_;
+    const struct authority_log *log = &signer->trust->log;
+    const struct bytes envelope = view->row->rollout.fallback;
+    CLEANUP(trust_close_definition) struct trust_definition named = {0};
+    if (node_id_equal(&base->signer_id, &signer->operator_->id))
+        return true;
+    if (!envelope.size || trust_open_definition(signer->trust, view->job, envelope, &named) != COMMAND_DONE ||
+        !hash_equal(&named.id.hash, &base->definition.fallback))
+        return false;
+    struct permission_request request = permission_for_fallback(&base->definition, &named.definition);
+    request.record = &base->id.hash;
+    return node_id_equal(&named.signer_id, &base->signer_id) ||
+           (named.definition.version + 1 == base->definition.version &&
+            permission_check(log, &base->signer_id, &request) == PERMISSION_GRANTED);
+}
+
+void job_view_judge_base(const struct signer *signer, const struct job_view *view,
+                         struct job_change_base *base)
+{
+    const struct gate_origin origin = gate_origin_of_job(signer->trust, &view->signed_);
+    job_change_judge_base(base, &view->row->rollout, gate_has_doubt(&origin));
+    base->drops_fallback = base->drops_fallback || !may_inherit_fallback(signer, view);
+}
+
+void job_view_base(const struct signer *signer, const struct job_view *view, struct job_change_base *ret)
+{
+    const struct trust *trust = signer->trust;
     *ret = (struct job_change_base){
         .definition = &view->signed_.definition, .id = view->signed_.id.hash, .is_paused = view->row->paused};
-    job_change_judge_base(ret, &view->row->rollout,
-                          view->signed_.permission == PERMISSION_GRANTED ? NULL : &view->signed_.signer_id);
+    job_view_judge_base(signer, view, ret);
     for (size_t i = 0; i < view->row->conflict_count && ret->settle_count < LIMIT_SETTLED_COUNT_MAX; i++) {
         struct trust_definition other;
         if (trust_open_definition(trust, view->job, view->row->conflicts[i], &other) == COMMAND_DONE)

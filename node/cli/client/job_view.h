@@ -65,9 +65,13 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
 // feature's settings, so the definition must not be signed again or exported.
 int job_view_check_supported(const struct job_view *view) WARN_UNUSED;
 
+struct signer;
 // Fills in the version that an edit of this job is based on, and lists the conflicting versions that the edit
 // will resolve. Conflicting versions that fail verification are left out.
-void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);
+void job_view_base(const struct signer *signer, const struct job_view *view, struct job_change_base *ret);
+// Decides anew, from a later view of the same version, what the edit falls back to.
+void job_view_judge_base(const struct signer *signer, const struct job_view *view,
+                         struct job_change_base *base);
 
 struct zone;
 // Returns a text like "12 lines since Sun 02:30, the last 5s ago".

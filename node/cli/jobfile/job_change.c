@@ -82,7 +82,7 @@ static struct hash hash_ensured(struct definition job)
 }
 
 void job_change_judge_base(struct job_change_base *base, const struct control_rollout *rollout,
-                           const struct node_id *denied)
+                           bool is_doubted)
 {
     // A first version need not have succeeded, because there is no better one. With stages or a check, it
     // must have passed somewhere.
@@ -90,10 +90,9 @@ void job_change_judge_base(struct job_change_base *base, const struct control_ro
         hash_is_zero(&base->definition->fallback) &&
         (rollout->ok_count || !(rollout->failed_count || definition_needs_rollouts(base->definition)));
     base->is_rejected = rollout->state == CONTROL_ROLLOUT_REJECTED;
-    base->is_good = !denied && !base->is_rejected &&
+    base->is_good = !is_doubted && !base->is_rejected &&
                     (rollout->is_proven || is_only || rollout->state == CONTROL_ROLLOUT_NONE);
-    base->drops_fallback =
-        denied && (!rollout->fallback_version || node_id_equal(denied, &rollout->fallback_signer));
+    base->drops_fallback = is_doubted;
 }
 
 static bool has_same_stages(const struct spread *a, const struct spread *b)
@@ -118,8 +117,9 @@ static void set_release(struct definition *definition, const struct job_change_b
     definition->release = !job_change_has_releases(definition) ? 0
                           : is_same                            ? before->release
                                                                : definition->stamp;
-    definition->fallback = is_same || !base->is_good ? before->fallback : base->id;
-    if (base->drops_fallback || is_clean_break || !definition_may_fall_back(definition, before) ||
+    const struct hash inherited = base->drops_fallback ? (struct hash){0} : before->fallback;
+    definition->fallback = is_same || !base->is_good ? inherited : base->id;
+    if (is_clean_break || !definition_may_fall_back(definition, before) ||
         !(is_service || definition->stages.kind || definition->rolls_back))
         definition->fallback = (struct hash){0};
 }

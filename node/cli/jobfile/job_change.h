@@ -29,7 +29,7 @@ struct job_change_base {
     struct hash settles[LIMIT_SETTLED_COUNT_MAX];
     size_t settle_count;
     bool is_good;        // it is the fallback of a new release; otherwise its own fallback is
-    bool drops_fallback; // its own fallback must not run any more
+    bool drops_fallback; // its own fallback must not be signed again
     bool is_rejected;    // by its rollout
     bool is_paused;
     bool repeats_release; // the edit is rolled out even if it does not change the process
@@ -37,10 +37,10 @@ struct job_change_base {
     struct trigger_id trigger_ids[LIMIT_TRIGGER_COUNT_MAX];        // likewise
 };
 struct control_rollout;
-// Decides what a release after `base` falls back to. `denied` is a key that is revoked or about to be, which
-// has signed `base`; or NULL.
+// Decides what a release after `base` falls back to. `is_doubted` says that it must be neither `base` nor a
+// version that `base` names.
 void job_change_judge_base(struct job_change_base *base, const struct control_rollout *rollout,
-                           const struct node_id *denied);
+                           bool is_doubted);
 // Makes `definition` the version after `base`. It then points into `base`.
 void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp);
 

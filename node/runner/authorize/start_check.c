@@ -193,6 +193,8 @@ static int verify_signer(struct check *check, const struct definition_cache_entr
                          const struct definition *definition)
 {
     struct permission_request request = permission_for_definition(definition);
+    if (hash_equal(&definition->fallback, &check->entry->id))
+        request = permission_for_fallback(definition, &check->definition);
     request.record = &entry->id;
     return check_permission(check, REASON_NOT_PERMITTED, &entry->signer, &request);
 }
@@ -273,7 +275,8 @@ static int rule_target(struct check *check)
 {
     const struct definition *definition = &check->definition;
     // See table_job_moves_last_good().
-    const bool is_moved = check->current_entry && hash_equal(&check->current.fallback, &check->entry->id) &&
+    const bool is_moved = !check->self->is_worker && check->current_entry &&
+                          hash_equal(&check->current.fallback, &check->entry->id) &&
                           node_id_equal(&check->current_entry->signer, &check->entry->signer);
     int outcome = is_moved ? 0 : verify_placement(check, definition);
     if (!outcome && check->current_entry)

@@ -138,18 +138,29 @@ static int find_older(struct change_list *list, const struct change *change, con
     return COMMAND_DONE;
 }
 
+// Prints the job, and in comments what else decides what runs.
+static void print_job(const struct definition *job, const char *name, struct buffer *out)
+{
+    job_yaml_print_brief(job, name, out);
+    if (job->is_upgrade)
+        buffer_add_text(out, "    # an upgrade, which runs as the agent's user\n");
+}
+
 // Prints the version that `job` was edited from to `out`. Leaves that empty if it is gone, or is not the
-// preceding version: a diff against an earlier one would hide what the edit undoes.
+// preceding version: a diff against an earlier one would hide what the edit undoes. Otherwise sets
+// `*ret_fallback` to the fallback of that version.
 static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
-                      struct buffer *out)
+                      struct buffer *out, struct hash *ret_fallback)
 {
     CLEANUP(change_list_deinit) struct change_list own = {0};
     const struct change *base;
     RETURN_IF_ERROR(find_older(list, change, &job->edited_from, &own, &base));
     if (base && base->entry.role == AUDIT_VERSION && base->entry.envelope.kind == ENVELOPE_DEFINITION) {
         DECODE(definition, base, before);
-        if (before.incarnation == job->incarnation && before.version + 1 == job->version)
-            job_yaml_print_brief(&before, name_short_job(change->entry.subject), out);
+        if (before.incarnation == job->incarnation && before.version + 1 == job->version) {
+            print_job(&before, name_short_job(change->entry.subject), out);
+            *ret_fallback = before.fallback;
+        }
     }
     return COMMAND_DONE;
 }
@@ -177,7 +188,7 @@ static void say_diff(struct change_text *out, bool names_files)
     if (count > LINE_COUNT)
         SAY(out, "and %s", print_count(count - LINE_COUNT, "more line").text);
     if (!count)
-        SAY(out, "signed again, or its webhook changed");
+        SAY(out, "signed or rolled out again, or its webhook changed");
 }
 
 static void print_tasks(const struct task_list *tasks, struct buffer *out)
@@ -199,11 +210,12 @@ static int describe_definition(struct change_list *list, const struct change *ch
 {
     CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
     DECODE(definition, change, job);
+    struct hash kept = {0};
     const bool is_version = change->entry.role == AUDIT_VERSION; // one-off work is none, whatever it claims
     if (is_version && job.version > 1 && !hash_is_zero(&job.edited_from))
-        RETURN_IF_ERROR(print_base(list, change, &job, &before));
+        RETURN_IF_ERROR(print_base(list, change, &job, &before, &kept));
     if (!job.batch.count || out->lists_tasks) {
-        job_yaml_print_brief(&job, out->subject, &after);
+        print_job(&job, out->subject, &after);
         job_yaml_print_file_changes(&job, &after);
         print_tasks(&job.batch, &after);
         if (!hash_is_zero(&change->entry.private_hash))
@@ -223,6 +235,11 @@ static int describe_definition(struct change_list *list, const struct change *ch
         say_diff(out, job.files.changes);
     else
         say_command(out, &job);
+    // An edit falls back to its base, or to what that does. Any other choice brings an older version back.
+    const bool is_usual =
+        hash_equal(&job.fallback, &kept) || (before.size && hash_equal(&job.fallback, &job.edited_from));
+    if (!is_usual && !hash_is_zero(&job.fallback))
+        SAY(out, "(falls back to record %s)", print_hex(&job.fallback, 8).text);
     if (job.batch.count && !out->lists_tasks) {
         out->submission = job.batch.submission + job.batch.round;
         out->task_count = job.batch.count;

@@ -262,8 +262,8 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     struct job_change_base base;
     CLEANUP(arena_deinit) struct arena arena = {0};
     RETURN_IF_ERROR(sign_fit_definition(signer, &definition, &arena));
-    job_view_base(&revoking->session.trust, view, &base);
-    job_change_judge_base(&base, &view->row->rollout, &revoking->id);
+    job_view_base(&revoking->session.signer, view, &base);
+    job_change_judge_base(&base, &view->row->rollout, true);
     job_change_set_next(&definition, &base, sign_stamp(signer));
     definition.replaced_count = 0; // nothing more may start under the revoked key's versions
     const struct reason fault = validator_check(&view->signed_.definition);

@@ -9,6 +9,7 @@
 #define NODE_CLI_COMMANDS_FLEET_UPGRADE_STEP_H
 
 #include "proto/base/bytes.h"
+#include "proto/record/definition.h"
 #include "proto/record/features.h"
 
 #define UPGRADE_STEP_DOWNGRADE "allow-downgrade"
@@ -16,7 +17,7 @@
 // check.
 #define UPGRADE_STEP_SUMS     "UPGRADE_SHA256" // of each binary, in hex
 #define UPGRADE_STEP_TIME     "UPGRADE_TIME"   // of the operator's command (files/request_order.h)
-#define UPGRADE_STEP_CHECK    "UPGRADE_CHECK"
+#define UPGRADE_STEP_CHECK    DEFINITION_UPGRADE_CHECK
 #define UPGRADE_STEP_CHECK_MS "UPGRADE_CHECK_MS"
 
 // Fails with a message about `name` unless `binary` looks like a katydid program that can take over an agent.

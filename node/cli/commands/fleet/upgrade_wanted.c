@@ -51,7 +51,7 @@ static int put_job(struct session *session, struct definition job, struct bytes 
     // 0.
     job.failure_pattern = "left alone: it has the later upgrade";
     if (session->view.row) {
-        job_view_base(&session->trust, &session->view, &base);
+        job_view_base(&session->signer, &session->view, &base);
         job_change_set_next(&job, &base, sign_stamp(&session->signer));
     } else {
         job_change_set_first(&job, session->view.dead_incarnation + 1, sign_stamp(&session->signer));

@@ -147,7 +147,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     uint64_t stamp = sign_stamp(&session->signer);
     struct job_change_base base;
     if (view->row) {
-        job_view_base(&session->trust, view, &base);
+        job_view_base(&session->signer, view, &base);
         file_changes_note(session, step->wanted, base.definition, &plan->set.arena);
         job_change_set_next(definition, &base, stamp);
         RETURN_IF_ERROR(demand_fit_triggers_among(session, definition, base.definition, &plan->nodes));
@@ -170,7 +170,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
 static int check_conflicts(const struct plan *plan, const struct job_view *view)
 {
     struct job_change_base base;
-    job_view_base(&plan->session.trust, view, &base);
+    job_view_base(&plan->session.signer, view, &base);
     for (size_t i = 0; i < base.settle_count; i++)
         if (!name_is_listed(print_hex(&base.settles[i], HASH_SIZE).text, plan->replaces))
             return print_failure("%s has a conflicting version that this change would discard; nothing was "

@@ -105,8 +105,7 @@ static int check_base(struct editing *editing)
         diff_print(buffer_view(&editing->before), buffer_view(&theirs), stderr);
     }
     if (status == COMMAND_DONE) // the rollout may have ended meanwhile
-        job_change_judge_base(&editing->base, &now.row->rollout,
-                              now.signed_.permission == PERMISSION_GRANTED ? NULL : &now.signed_.signer_id);
+        job_view_judge_base(&editing->session->signer, &now, &editing->base);
     return status;
 }
 
@@ -294,7 +293,7 @@ static int change(const struct command_line *line, int (*how)(struct editing *))
     if (status == COMMAND_DONE)
         status = job_view_check_supported(&session.view);
     if (status == COMMAND_DONE) {
-        job_view_base(&session.trust, &session.view, &editing.base);
+        job_view_base(&session.signer, &session.view, &editing.base);
         editing.base.repeats_release = command_line_has(line, "again");
         editing.release = session.view.signed_.definition.release;
         job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);

@@ -417,7 +417,7 @@ static int change(const struct command_line *line, enum action action)
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(job_view_open(&session.client, &session.trust, name, &session.view));
     RETURN_IF_ERROR(check_action(&session, action));
-    job_view_base(&session.trust, &session.view, &base);
+    job_view_base(&session.signer, &session.view, &base);
     struct job_schema_job job = {.definition = session.view.signed_.definition};
     struct definition_webhook *webhook = &job.definition.webhook;
     if (action == ADD || action == REMOVE)

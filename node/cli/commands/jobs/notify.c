@@ -278,7 +278,7 @@ static int put_channel(struct session *session, struct job_schema_job *job)
     struct definition definition = job->definition;
     RETURN_IF_ERROR(sign_fit_definition(&session->signer, &definition, &arena));
     if (view->row) {
-        job_view_base(&session->trust, view, &base);
+        job_view_base(&session->signer, view, &base);
         job_change_keep_anchors(job, base.definition);
         job_change_set_next(&definition, &base, sign_stamp(&session->signer));
         RETURN_IF_ERROR(demand_fit_triggers(session, &definition, base.definition));

@@ -338,8 +338,7 @@ static void add_personal(struct worker_views *views, struct view_set *set, const
         CLEANUP(arena_deinit) struct arena arena = {0};
         const struct definition fallback = table_record_as_definition(table_job_last_good(job->row), &arena);
         add_secrets(set, table, table_definition(table, job->row), &worker->id);
-        if (fallback.secret_count &&
-            (table_job_moves_last_good(table_job_last_good(job->row)) || selects(&fallback, worker)))
+        if (fallback.secret_count && selects(&fallback, worker))
             add_secrets(set, table, &fallback, &worker->id);
     }
     for (const struct table_run_request *request = NULL;
@@ -426,8 +425,6 @@ static bool version_allows(const struct self *self, const struct table_job *row,
         if (record->kind != TABLE_RECORD_DEFINITION || !(event || record == wanted))
             continue;
         table_record_definition(record, &arena, &definition);
-        if (record == wanted && table_job_moves_last_good(record))
-            return true;
         if (selects(&definition, worker) &&
             (!event || (event->stamp <= until && !table_record_is_denied(record) &&
                         listens_to(self, &definition, event))))

@@ -49,14 +49,19 @@ static void read_versions(const struct jobs *jobs, const struct job *job, struct
     const struct directory_node *node = directory_find(&self->directory, &self->id);
     CLEANUP(arena_deinit) struct arena arena = {0};
     const struct definition fallback = table_record_as_definition(record, &arena);
-    const bool is_valid = record && definition_may_fall_back(current, &fallback);
+    struct permission_request naming = permission_for_fallback(current, &fallback);
+    naming.record = &job->row->active->id.hash;
+    const struct node_id signer = table_record_signer(job->row->active);
+    const bool is_valid = record && definition_may_fall_back(current, &fallback) &&
+                          permission_check(&self->authority, &signer, &naming) == PERMISSION_GRANTED;
 
     rollout->current = version_of(jobs, job->row->active, current);
     rollout->fallback = is_valid ? version_of(jobs, record, &fallback) : (struct rollout_version){0};
     rollout->names_fallback = !hash_is_zero(&current->fallback);
     rollout->fallback_selects_self =
         is_valid && node &&
-        directory_node_is_selected(node, table_job_moves_last_good(record) ? current : &fallback) &&
+        directory_node_is_selected(node, !node->is_worker && table_job_moves_last_good(record) ? current
+                                                                                               : &fallback) &&
         !secret_find_missing(&self->table, &fallback, &self->id);
     rollout->has_check = current->check != NULL;
     rollout->has_stages = current->stages.kind;
@@ -271,7 +276,7 @@ const struct rollout_version *rollout_choose(const struct jobs *jobs, const stru
         return &rollout->current;
     if (has_fallback(jobs, rollout))
         return &rollout->fallback;
-    return is_guarded ? NULL : &rollout->current;
+    return is_guarded || rollout->record.outcome == ROLLOUT_REJECTED ? NULL : &rollout->current;
 }
 
 const struct rollout_version *rollout_find_ensured(const struct jobs *jobs, const struct job *job,

@@ -93,6 +93,12 @@ static void list_record(const struct table_record *record, struct bytes *list, s
     *free_bytes -= record->size;
 }
 
+static struct bytes find_fallback(const struct job *job)
+{
+    const struct table_record *record = table_job_last_good(job->row);
+    return record ? table_record_bytes(record) : (struct bytes){0};
+}
+
 // Builds a reply with the job's signed definition. If `storage` is not NULL, the reply also lists the job's
 // pauses and conflicting versions, which are kept there.
 static struct control_reply build_signed_reply(const struct api *api, const struct job *job,
@@ -111,7 +117,7 @@ static struct control_reply build_signed_reply(const struct api *api, const stru
     completions_refresh(api->ingest->sources);
     out->has_next_step = completions_has_next_step(api->ingest->sources, job->name) &&
                          !fleet_is_worker(api->fleet, &api->self->id);
-    size_t free_bytes = ANSWER_LISTS_SIZE_MAX;
+    size_t free_bytes = ANSWER_LISTS_SIZE_MAX - find_fallback(job).size;
     for (const struct table_record *record = NULL;
          storage && (record = table_job_next_pause(job->row, record));)
         list_record(record, storage->pauses, &out->pause_count, &free_bytes);
@@ -275,6 +281,7 @@ static void reply_named(struct api *api, uint64_t client, const struct control_r
         CLEANUP(arena_deinit) struct arena arena = {0};
         struct control_reply reply = build_signed_reply(api, job, &storage);
         reply.is.job.rollout = rollout_reply_build(api->ingest->schedule, job, false, &arena);
+        reply.is.job.rollout.fallback = find_fallback(job);
         answer_reply(api->answers, client, &reply);
     }
     answer_last(api->answers, client, 0, "%s", "");
@@ -350,6 +357,7 @@ static void reply_details(struct api *api, struct answer *answer, const struct j
     reply.is.job.stream_count = answer->stream_count;
     CLEANUP(arena_deinit) struct arena arena = {0};
     reply.is.job.rollout = rollout_reply_build(api->ingest->schedule, job, true, &arena);
+    reply.is.job.rollout.fallback = find_fallback(job);
     reply_job(api, answer, job, reply);
 }
 

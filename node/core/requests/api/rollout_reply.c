@@ -104,13 +104,14 @@ static enum control_rollout_state find_state(const struct control_rollout *reply
 struct control_rollout rollout_reply_build(const struct schedule *schedule, const struct job *job,
                                            bool lists_nodes, struct arena *arena)
 {
-    const struct job_rollout *rollout = job->rollout;
+    // A new secret may have begun another rollout since the last review.
+    const struct job_rollout *rollout =
+        job->rollout ? rollout_follow(schedule->jobs, jobs_find(schedule->jobs, job->name)) : NULL;
     if (!rollout || job->spec.is_quarantined)
         return (struct control_rollout){0};
     struct control_rollout reply = {.is_proven = rollout->record.is_proven,
                                     .is_own_only = fleet_is_worker(schedule->fleet, &schedule->self->id),
-                                    .fallback_version = rollout->fallback.number,
-                                    .fallback_signer = rollout->fallback.signer};
+                                    .fallback_version = rollout->fallback.number};
     struct node_list list = list_nodes(schedule, job, reply.is_own_only, arena);
     if (list.count)
         count_nodes(&list, arena, &reply);

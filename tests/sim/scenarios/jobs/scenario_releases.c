@@ -229,10 +229,13 @@ static void a_service_that_moves_with_a_bad_version_takes_the_good_one_along(voi
     job.spread = DEFINITION_SPREAD_ONE;
     job.node = "n4";
     struct world world = begin(8, job);
-    world.job.node = "n5";
+    world.job.node = "n3";
     release(&world, BAD);
     expect(&world, 1, 0, REASON_RELEASE_REJECTED);
-    assert_int_equal(sim_check_last_start(world.sim, "app")->node, 4);
+    assert_int_equal(sim_check_last_start(world.sim, "app")->node, 2);
+    world.job.node = "n5"; // a worker must not learn the good version's variables and files
+    release(&world, BAD);
+    expect(&world, 0, 0, REASON_RELEASE_REJECTED);
     scenario_end(world.sim);
 }
 

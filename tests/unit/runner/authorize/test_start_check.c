@@ -483,6 +483,23 @@ static void ensure_starts_only_its_version_and_its_fallback(void **state)
     attack_releases(*state, &ENSURE);
 }
 
+static void a_key_starts_no_fallback_of_a_user_outside_its_scope(void **state)
+{
+    static const char *const users[] = {"guest"};
+    struct release releases[4];
+    struct scope scope = support_scope_all();
+    feed_releases(*state, &SERVICE, releases);
+    scope.users = users;
+    scope.user_count = 1;
+    feed_entry(*state, support_operator(SUPPORT_CAROL, &scope));
+    struct release named = {releases[3].definition, .key = SUPPORT_CAROL};
+    named.definition.version++;
+    named.definition.authority_number++;
+    strcpy(named.definition.user, users[0]);
+    feed_release(*state, &named);
+    assert_usable(*state, releases, "----");
+}
+
 static void an_edit_withdraws_both_versions(void **state)
 {
     struct release releases[4];
@@ -508,6 +525,7 @@ int main(void)
         TEST(a_service_starts_only_its_version_and_its_fallback),
         TEST(ensure_starts_only_its_version_and_its_fallback),
         TEST(an_edit_withdraws_both_versions),
+        TEST(a_key_starts_no_fallback_of_a_user_outside_its_scope),
         TEST(active_run_limit_denies_starts),
         TEST(unacknowledged_results_deny_starts),
         TEST(non_root_agent_cannot_switch_user),

@@ -1,0 +1,70 @@
+# test_fallback_trust.py - naming a last good version gives no key and no worker more than it had.
+import pathlib
+
+import fleet
+import fleet_case
+import test_history_forgery as forgery
+from test_history_forgery import DEFINITION
+
+EDITED_FROM, RELEASE, FALLBACK, IS_UPGRADE = 6, 860, 1500, 820
+ALWAYS = forgery.encode({1: 2, 3: 1000, 8: 1, 640: 1})
+
+
+class FallbackTrust(fleet_case.FleetCase):
+    setUp, sign, put, define, rows = (getattr(forgery.Forgery, name) for name in ("setUp", "sign", "put", "define", "rows"))
+
+    def release(self, version, user, fields):
+        return self.put(DEFINITION, {1: b"main", 2: b"app", 3: 1, 4: version, 7: 1, 8: 1, 9: self.node.status()["authority_number"], 20: ALWAYS,
+                                     21: b"UTC", 31: b"sleep 60%d" % version, 32: user} | fields, 5, RELEASE)
+
+    def plant(self, user):
+        """Has a restricted key name the owner's retired version 1."""
+        retired = self.release(1, user, {})
+        good = self.release(2, user, {EDITED_FROM: retired})
+        self.key_file = self.node.operator("guest", "--namespace", "main", "--user", "nobody")
+        self.release(3, b"nobody", {EDITED_FROM: good, FALLBACK: retired, 31: b"false"})
+        self.assertIn(retired.hex()[:16], self.rows("app", "detail")[-1])
+
+    def fallback(self):
+        return self.node.ask("show", "app")["rollout"]["fallback_version"]
+
+    def test_a_key_names_no_version_of_a_user_outside_its_scope(self):
+        self.plant(b"root")
+        self.assertFalse(self.fallback())
+
+    def test_the_owner_does_not_sign_for_a_planted_version(self):
+        self.plant(b"nobody")
+        self.assertEqual(self.fallback(), 1)
+        self.assertIn("--accept", self.node.run("revert", "app", status=fleet.FAILED).stderr)
+        self.node.run("revert", "app", "2")
+        self.assertFalse(self.fallback())
+
+    def test_nor_does_an_adoption(self):
+        self.plant(b"nobody")
+        self.node.run("key", "revoke", "guest", "--adopt", "--accept", "all")
+        self.assertFalse(self.fallback())
+
+    def test_a_fix_keeps_the_fallback_of_another_key(self):
+        key = self.node.operator("ci", "--namespace", "main", "--user", fleet.LOGIN)
+        self.node.add("app", "--restart", "always", "--shell", "sleep 600")
+        self.node.run("set", "app", "--operator", key, "--shell", "false")
+        self.node.run("set", "app", "--shell", "exit 2")
+        self.assertEqual(self.fallback(), 1)
+
+    def test_a_worker_gets_no_version_that_did_not_select_it(self):
+        kiosk = self.fleet.join("kiosk", self.node, "--worker")
+        self.node.add("app", "--restart", "always", "--node", "one", "--env", "P=private-marker", "--shell", "sleep 600")
+        self.node.run("set", "app", "--node", "kiosk", "--env", "P=public-marker", "--wait")
+        kiosk.stop()
+        disk = b"".join(path.read_bytes() for path in pathlib.Path(kiosk.directory).rglob("*") if path.is_file())
+        self.assertEqual((b"public-marker" in disk, b"private-marker" in disk), (True, False))
+
+    def test_the_history_says_that_an_upgrade_ignores_its_user(self):
+        first = self.define(b"job", {32: b"nobody"})
+        self.define(b"job", {4: 2, EDITED_FROM: first, 32: b"nobody", IS_UPGRADE: 1, 10: b"files"})
+        self.assertIn("the agent's user", self.rows("job", "detail")[-1])
+        self.assertIn("the agent's user", self.node.log_text())
+
+
+if __name__ == "__main__":
+    fleet_case.main()
