@@ -366,6 +366,7 @@ bool definition_needs_rollouts(const struct definition *definition); // see FEAT
 bool definition_may_fall_back(const struct definition *current, const struct definition *fallback);
 // Returns the time within which the job's `check` must succeed, with the default applied.
 int64_t definition_check_limit_ms(const struct definition *definition);
+enum { DEFINITION_TRIAL_MS = 10 * 1000 }; // for which a new version of a service must work on a node
 // Returns the job's stream trigger, of which it has at most one, or NULL.
 const struct definition_trigger *definition_find_stream(const struct definition *definition);
 // Returns the time limit of one attempt, with the default applied.

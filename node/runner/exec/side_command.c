@@ -19,10 +19,17 @@ enum {
     BEGIN_SIGNAL = SIGUSR1,
     EXPIRE_SIGNAL = SIGALRM,
     CANCEL_SIGNAL = SIGTERM,
-    PAUSE_MS = 1000, // between tries
+    PAUSE_MS = 1000,       // between tries
+    REPEAT_MS = 10 * 1000, // after a success
     TICK_MS = 100,
     STUCK_MS = 10000, // for a helper that was asked to end
     TAIL_SIZE = 4096,
+};
+
+struct side_progress {             // written by the helper
+    struct reason failure;         // of the last try
+    volatile sig_atomic_t extra_s; // by which successes have put the deadline off
+    volatile sig_atomic_t has_passed;
 };
 
 static struct reason explain_status(int status)
@@ -131,12 +138,34 @@ static void write_output(const char *name, const struct buffer *tail)
     (void)!file_write(STDERR_FILENO, buffer_view(&text));
 }
 
-static void keep_trying(struct helper *self, const char *name, struct reason *ret_failure)
+// Notes the success of a try that began `at_ms` after `begin_ms`, and waits for the next. Returns false if
+// there is none.
+static bool await_repeat(struct helper *self, uint64_t begin_ms, uint64_t at_ms,
+                         struct side_progress *progress)
+{
+    const struct spawn_check *plan = &self->request.check;
+    if (at_ms >= plan->watch_ms)
+        return false;
+    if (at_ms >= plan->trial_ms && !progress->has_passed) {
+        progress->has_passed = true;
+        kill(getppid(), SIGCHLD); // wakes the supervisor
+    }
+    const uint64_t next_ms =
+        MAX_OF(clock_now_ms(),
+               begin_ms + MIN_OF(at_ms + REPEAT_MS, progress->has_passed ? plan->watch_ms : plan->trial_ms));
+    progress->extra_s = (sig_atomic_t)((next_ms - begin_ms + 999) / 1000);
+    for (uint64_t now_ms; self->order == BEGIN_SIGNAL && (now_ms = clock_now_ms()) < next_ms;)
+        await(self, -1, (int)(next_ms - now_ms));
+    return self->order == BEGIN_SIGNAL;
+}
+
+static void keep_trying(struct helper *self, const char *name, struct side_progress *progress)
 {
     struct command_try last = {0};
     while (!self->order)
         await(self, -1, -1);
-    while (self->order == BEGIN_SIGNAL) {
+    for (const uint64_t begin_ms = clock_now_ms(); self->order == BEGIN_SIGNAL;) {
+        const uint64_t at_ms = clock_now_ms() - begin_ms;
         const struct command_try try = try_once(self);
         // A try that was cut short says less than the one before, unless it hung.
         if (last.failure.packed[0] && reason_code(try.failure.packed) == REASON_TRY_KILLED &&
@@ -144,11 +173,11 @@ static void keep_trying(struct helper *self, const char *name, struct reason *re
             break;
         buffer_deinit(&last.tail);
         last = try;
-        *ret_failure = try.failure;
-        if (!try.failure.packed[0])
+        progress->failure = try.failure;
+        if (!try.failure.packed[0] && !await_repeat(self, begin_ms, at_ms, progress))
             return;
         await(self, -1, 0); // consumes the SIGCHLD of a failed start
-        if (self->order == BEGIN_SIGNAL)
+        if (self->order == BEGIN_SIGNAL && try.failure.packed[0])
             await(self, -1, PAUSE_MS);
     }
     if (self->order == EXPIRE_SIGNAL)
@@ -180,26 +209,26 @@ static bool open_helper(struct helper *self, int log)
 bool side_command_open(struct side_command *side, const struct spawn_request *request, const char *name,
                        const char *line, int log)
 {
-    struct reason *failure =
-        mmap(NULL, sizeof *failure, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (failure == MAP_FAILED)
+    struct side_progress *progress =
+        mmap(NULL, sizeof *progress, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (progress == MAP_FAILED)
         return false;
-    *failure = reason_make(REASON_STOPPED_BEFORE_START);
+    progress->failure = reason_make(REASON_STOPPED_BEFORE_START);
     const pid_t parent = getpid(), pid = fork();
     if (pid == 0) {
         const char *const argv[] = {"/bin/sh", "-c", line, NULL};
         struct helper self = {.request = *request};
         self.request.argv = (char *const *)(uintptr_t)argv;
         if (!open_helper(&self, log))
-            *failure = reason_make(REASON_START_ERROR, strerror(errno));
+            progress->failure = reason_make(REASON_START_ERROR, strerror(errno));
         else if (getppid() == parent)
-            keep_trying(&self, name, failure);
+            keep_trying(&self, name, progress);
         _exit(0);
     }
     if (pid < 0)
-        munmap(failure, sizeof *failure);
+        munmap(progress, sizeof *progress);
     else
-        *side = (struct side_command){SIDE_COMMAND_WAITING, pid, failure, UINT64_MAX, UINT64_MAX};
+        *side = (struct side_command){SIDE_COMMAND_WAITING, pid, progress, UINT64_MAX, UINT64_MAX};
     return pid > 0;
 }
 
@@ -230,7 +259,9 @@ void side_command_tick(struct side_command *side, uint64_t now_ms)
     if (!side->helper || now_ms < side->wake_at_ms)
         return;
     if (side->state == SIDE_COMMAND_TRYING) {
-        ask_to_end(side, EXPIRE_SIGNAL, now_ms);
+        side->wake_at_ms = side->until_ms + (uint64_t)side->progress->extra_s * 1000;
+        if (now_ms >= side->wake_at_ms)
+            ask_to_end(side, EXPIRE_SIGNAL, now_ms);
         return;
     }
     // The helper is blocked, perhaps by a try that hangs before exec.
@@ -239,12 +270,17 @@ void side_command_tick(struct side_command *side, uint64_t now_ms)
     side->wake_at_ms = now_ms + TICK_MS;
 }
 
+bool side_command_has_passed(const struct side_command *side)
+{
+    return side->helper && side->progress->has_passed;
+}
+
 struct reason side_command_close(struct side_command *side, int status)
 {
-    const struct reason failure = status ? explain_status(status) : *side->failure;
+    const struct reason failure = status ? explain_status(status) : side->progress->failure;
     if (status)
         secret_files_sweep();
-    munmap(side->failure, sizeof *side->failure);
+    munmap(side->progress, sizeof *side->progress);
     *side = (struct side_command){0};
     return failure;
 }

@@ -1,5 +1,6 @@
 // side_command.h - a further shell command of a run, such as its check, with the run's user, environment,
-// secrets, directory and limits. It is tried every second until it exits with 0 or its time is up.
+// secrets, directory and limits. It is tried every second until it exits with 0 or its time is up. The check
+// of a service is then repeated, with new time, for as long as its spawn_check says.
 //
 //     supervisor --- helper `katydid-side` --- the current try, and all that it leaves behind
 //
@@ -20,8 +21,8 @@ struct side_command { // may be zeroed
         SIDE_COMMAND_CANCELLED,
     } state;
     pid_t helper;
-    struct reason *failure;        // owned; shared with the helper, which describes the last try there
-    uint64_t wake_at_ms, until_ms; // monotonic; `until_ms` ends the state
+    struct side_progress *progress; // owned; shared with the helper
+    uint64_t wake_at_ms, until_ms;  // monotonic; `until_ms` ends the state
 };
 
 // Forks the helper for the command `line`. Its output goes to `log`, with `name` before each line. Returns
@@ -31,6 +32,7 @@ bool side_command_open(struct side_command *side, const struct spawn_request *re
 void side_command_begin(struct side_command *side, uint64_t until_ms); // only while WAITING
 void side_command_cancel(struct side_command *side, uint64_t now_ms);  // in any state
 void side_command_tick(struct side_command *side, uint64_t now_ms);    // call at `wake_at_ms`
+bool side_command_has_passed(const struct side_command *side);         // although the helper may go on
 // Call with the wait status of the helper. Returns why the command has not succeeded, or an empty reason.
 struct reason side_command_close(struct side_command *side, int status);
 

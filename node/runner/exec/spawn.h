@@ -56,6 +56,8 @@ struct spawn_limits {     // a zero field means no limit
 struct spawn_check {
     const char *line; // NULL for none
     uint64_t limit_ms;
+    // Counted from the first try: a success passes only from `trial_ms` on, and tries go on until `watch_ms`
+    uint64_t trial_ms, watch_ms;
     bool is_beside; // it runs beside the command; otherwise after it, and the other members apply
     struct number_list after_codes; // the exit codes with which the command may have succeeded
     uint64_t grace_ms;              // for the processes that the command leaves, unless they are kept

@@ -135,6 +135,10 @@ static void advance_check(struct supervision *self, uint64_t now_ms)
     else if (is_check_next(self) && clear_leftovers(self, now_ms))
         begin_check(self);
     side_command_tick(&self->check, now_ms);
+    if (side_command_has_passed(&self->check) && self->report.diagnosis.reason.packed[0]) {
+        end_check(self, (struct reason){0});
+        self->report_at_ms = 0;
+    }
 }
 
 // --- starting ---

@@ -11,7 +11,8 @@
 // result of supervisor_read_values. Those of 1.1 do neither.
 //
 // The state of a check is in `diagnosis.reason`: it includes CHECK_UNFINISHED from the first try, and then
-// becomes CHECK_FAILED or empty. A command whose check follows it is reported as RUNNING until then.
+// becomes CHECK_FAILED or empty. That of a service can still fail after that. A command whose check follows
+// it is reported as RUNNING until then.
 #ifndef NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
 #define NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
 

@@ -80,6 +80,10 @@ static struct spawn_check plan_check(const struct definition *definition, const 
                                .is_beside = run->kind == PROCESSES_SERVICE,
                                .after_codes = run->success_codes,
                                .grace_ms = run->grace_ms};
+    if (plan.is_beside) {
+        plan.trial_ms = DEFINITION_TRIAL_MS;
+        plan.watch_ms = plan.trial_ms + definition->stages.wait_ms;
+    }
     if (definition->success_pattern || !run->has_success_codes) // a pattern overrides any exit code
         number_list_parse(definition->success_pattern ? "0-255" : "0", UINT8_MAX, &plan.after_codes);
     return plan;

@@ -95,7 +95,13 @@ class Check(fleet_case.FleetCase):
         first.wait_ready()
         edit("plain")
         for name in ("resent", "plain"):
-            fleet.wait_until(lambda name=name: sorted(self.read(name).split()) == list(nodes), 60, f"both have checked {name}")
+            fleet.wait_until(lambda name=name: sorted(self.read(name).split()) == sorted(2 * list(nodes)), 60, f"both have checked {name}")
+
+    def test_a_service_must_keep_passing_its_check(self):
+        for name, count, *options in ("trial", 1), ("pause", 2, "--rolling", "1", "--rolling-wait", "2s"):
+            self.add(name, "sleep 1000", f"echo >>{name}; test $(wc -l <{name}) -le {count}", "--check-within", "5s", "--restart", "always", *options)
+        for name in "trial", "pause":
+            self.expect(name, "failed", "its check")
 
     def test_the_policy_and_the_history_cover_a_check(self):
         (self.folder / "policy").write_text("deny command /bin/sh -c touch*\n")

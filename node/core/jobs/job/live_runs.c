@@ -224,7 +224,7 @@ static const struct live_run *find_halted_update(const struct jobs *jobs, const 
                           *next = live_runs_find_oldest(jobs, job, LIVE_RUN_OUTDATED);
     const uint64_t turn_ms =
         MAX_OF(jobs_definition(jobs, job)->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
-        SERVICES_TRIAL_MS + PROBLEM_DELAY_MS;
+        DEFINITION_TRIAL_MS + PROBLEM_DELAY_MS;
     if (!next || !updating || jobs->self->now_ms - updating->changed_ms < turn_ms)
         return NULL;
     *ret = reason_make(REASON_SERVICE_UPDATE_HALTED, fleet_node_name(jobs->fleet, &updating->report.node),

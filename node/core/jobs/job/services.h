@@ -19,7 +19,7 @@ struct jobs;
 
 enum {
     SERVICES_STABLE_MS = 60 * 1000, // a run that lasts this long resets the backoff and ends a crash loop
-    SERVICES_TRIAL_MS = 10 * 1000,  // after this uptime an update goes on to the next node
+
     SERVICES_DELAY_MS_MAX = 60 * 1000,
     SERVICES_CRASH_LOOP_COUNT = 3, // short runs in a row
 };

@@ -167,8 +167,8 @@ static struct reason explain_node(const struct schedule *schedule, const struct 
 // Returns the time within which the trial of a service ends.
 static int64_t trial_limit_ms(const struct definition *definition)
 {
-    return (int64_t)MAX_OF(definition->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) + SERVICES_TRIAL_MS +
-           (definition->check ? definition_check_limit_ms(definition) : 0);
+    return (int64_t)MAX_OF(definition->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
+           DEFINITION_TRIAL_MS + (definition->check ? 2 * definition_check_limit_ms(definition) : 0);
 }
 
 // A failure that holds up no other node, and has no rollback, is left to the job's own health.

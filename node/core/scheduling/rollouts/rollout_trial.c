@@ -175,6 +175,13 @@ void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run
         rollout->own.run = run->id;
 }
 
+// Returns the uptime within which the end of a service undoes its commit.
+static int64_t probation_ms(const struct definition *definition)
+{
+    return SERVICES_STABLE_MS + (int64_t)definition->stages.wait_ms +
+           (definition->check ? 2 * definition_check_limit_ms(definition) : 0);
+}
+
 void trial_on_result(struct schedule *schedule, struct job *job, const struct run *run,
                      const struct ledger_result *result)
 {
@@ -193,7 +200,7 @@ void trial_on_result(struct schedule *schedule, struct job *job, const struct ru
     if (rollout->own.phase ==
         ROLLOUT_COMMITTED) { // too soon, if the same process ends while others are to follow
         if (rollout->record.is_proven || !run_id_equal(&run->id, &rollout->own.run) ||
-            result->ended_ms - result->started_ms >= SERVICES_STABLE_MS)
+            result->ended_ms - result->started_ms >= probation_ms(jobs_definition(schedule->jobs, job)))
             return;
         rollout->good = (struct hash){0};
     }
@@ -217,7 +224,7 @@ static uint64_t review_service(struct schedule *schedule, struct job *job, struc
     if (rollout->own.phase == ROLLOUT_COMMITTED ||
         (jobs_definition(schedule->jobs, job)->check && !run->is_checked))
         return UINT64_MAX;
-    const uint64_t trial_ms = rollout->own.phase == ROLLOUT_FAILED ? SERVICES_STABLE_MS : SERVICES_TRIAL_MS;
+    const uint64_t trial_ms = rollout->own.phase == ROLLOUT_FAILED ? SERVICES_STABLE_MS : DEFINITION_TRIAL_MS;
     const uint64_t uptime_ms = runs_uptime_ms(schedule->runs, run);
     if (uptime_ms < trial_ms)
         return self->now_ms + trial_ms - uptime_ms;

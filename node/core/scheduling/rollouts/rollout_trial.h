@@ -1,8 +1,8 @@
 // rollout_trial.h - moves this node through the phases of a rollout (job/job_rollout.h).
 //
 // The runner says when the node is ready: it has the version's files, secrets and user, and its conditions
-// hold. A service passes its trial when its check has succeeded and it has stayed up for SERVICES_TRIAL_MS. A
-// job with `ensure` passes when its run succeeds, which includes the check.
+// hold. A service passes its trial when its check has succeeded and it has stayed up for DEFINITION_TRIAL_MS.
+// A job with `ensure` passes when its run succeeds, which includes the check.
 #ifndef NODE_CORE_SCHEDULING_ROLLOUTS_ROLLOUT_TRIAL_H
 #define NODE_CORE_SCHEDULING_ROLLOUTS_ROLLOUT_TRIAL_H
 
