@@ -68,6 +68,11 @@ static enum plan_step find_step(const struct plan *plan)
     return count_passed(plan) ? PLAN_DONE : PLAN_NONE_PASSED;
 }
 
+uint32_t plan_stage_size(const struct spread *stages, uint32_t node_count)
+{
+    return MAX_OF(stages->batch_count ? stages->batch_count : node_count * stages->batch_percent / 100, 1U);
+}
+
 struct plan_decision plan_decide(const struct plan *plan)
 {
     const struct spread *stages = plan->stages;
@@ -82,8 +87,7 @@ struct plan_decision plan_decide(const struct plan *plan)
         decision.stage_end = stages->canary_count;
         return decision;
     }
-    decision.stage_size = MAX_OF(
-        stages->batch_count ? stages->batch_count : plan->node_count * stages->batch_percent / 100, 1U);
+    decision.stage_size = plan_stage_size(stages, plan->node_count);
     decision.stage_end = decision.ended_count + decision.stage_size -
                          (decision.ended_count - stages->canary_count) % decision.stage_size;
     return decision;

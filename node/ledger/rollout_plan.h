@@ -65,6 +65,7 @@ enum plan_standing plan_standing_of(enum rollout_phase phase, bool is_offline);
 void plan_add(struct plan *plan, enum plan_standing standing,
               const struct node_id *node); // `node` may be NULL
 struct plan_decision plan_decide(const struct plan *plan);
+uint32_t plan_stage_size(const struct spread *stages, uint32_t node_count); // after the canaries; at least 1
 
 struct plan_turn { // a node that has yet to take its turn
     struct node_id target;

@@ -29,6 +29,8 @@ static const struct codec_field FIELDS[] = {
     CODEC_COUNTER(10, struct rollout_message, acknowledged),
     CODEC_ID_OR_ZERO(11, struct rollout_message, good),
     CODEC_ANY(12, struct rollout_message, interruption_count),
+    CODEC_ID_OR_ZERO(13, struct rollout_message, failed),
+    CODEC_ANY(14, struct rollout_message, back_stage),
 };
 static const struct codec_record MESSAGE = {
     CODEC_ROWS(FIELDS, struct rollout_message), .descriptor = &katydid__rollout__rollout__descriptor,

@@ -61,7 +61,8 @@ struct rollout_message {
     // The receiver's serial up to which the sender has its changes. A reply has 0 unless it completes the
     // sender's own.
     uint64_t acknowledged;
-    struct hash good; // this and the next: only in ROLLOUT_STORED (core/jobs/job/job_rollout.h)
+    uint32_t back_stage; // of the answer to a node of a rejected release: the stage in which it goes back
+    struct hash good, failed; // these and the next: only in ROLLOUT_STORED (core/jobs/job/job_rollout.h)
     uint32_t interruption_count;
 };
 

@@ -118,7 +118,9 @@ static void set_release(struct definition *definition, const struct job_change_b
                           : is_same                            ? before->release
                                                                : definition->stamp;
     const struct hash inherited = base->drops_fallback ? (struct hash){0} : before->fallback;
-    definition->fallback = is_same || !base->is_good ? inherited : base->id;
+    // A node on which a service has failed still needs the version before it, also after `set --again`.
+    const bool is_retry = is_service && hash_equal(&wanted, &present) && !hash_is_zero(&inherited);
+    definition->fallback = is_same || is_retry || !base->is_good ? inherited : base->id;
     if (is_clean_break || !definition_may_fall_back(definition, before) ||
         !(is_service || definition->stages.kind || definition->rolls_back))
         definition->fallback = (struct hash){0};

@@ -71,7 +71,7 @@ static void read_versions(const struct jobs *jobs, const struct job *job, struct
 static void begin(const struct self *self, struct job_rollout *rollout, struct rollout_id id)
 {
     if (rollout->record.id.incarnation != id.incarnation) {
-        rollout->good = (struct hash){0};
+        rollout->good = rollout->failed = (struct hash){0};
         rollout->own.version = 0;
     }
     rollout_record_begin(&rollout->record, id);
@@ -81,7 +81,8 @@ static void begin(const struct self *self, struct job_rollout *rollout, struct r
     rollout->interruption_count = rollout->report_count = rollout->stage_end = 0;
     rollout->fetch_count = 0;
     rollout->edited_ms = rollout->begun_ms = rollout->prepare_ms = self->now_ms;
-    rollout->is_informed = false;
+    rollout->is_informed = rollout->knows_back_stage = false;
+    rollout->back_ms = 0;
     rollout->choice = NULL;
     rollout->partner_count = 0;
     rollout->proposed = rollout->announced = ROLLOUT_OPEN;
@@ -114,12 +115,18 @@ struct job_rollout *rollout_follow(struct jobs *jobs, struct job *job)
     rollout->generation = generation;
     if (!hash_equal(&rollout->current.id, &job->spec.definition_id))
         rollout->edited_ms = self->now_ms;
+    // `set --again` gives the failed nodes another try, and cannot reject what has succeeded.
+    const struct hash proven = rollout->record.is_proven && rollout->record.id.incarnation == job->incarnation
+                                   ? rollout->current.digest
+                                   : (struct hash){0};
     read_versions(jobs, job, rollout);
     const struct rollout_id id = {job->incarnation, rollout->current.release, rollout->current.secrets_stamp};
     if (rollout->record.outcome == ROLLOUT_REJECTED) // a new secret is no reason to try the release again
         rollout->record.id.secrets_stamp = id.secrets_stamp;
     if (memcmp(&id, &rollout->record.id, sizeof id) != 0) {
         begin(self, rollout, id);
+        rollout_record_raise(&rollout->record, ROLLOUT_OPEN,
+                             job->spec.is_service && hash_equal(&proven, &rollout->current.digest));
         timer_hasten(&self->timers, &rollout->timer);
     }
     return rollout;
@@ -160,6 +167,7 @@ bool rollout_store(struct jobs *jobs, struct job *job)
         members[stored.member_count++] = record->members[i];
     stored.members = members;
     stored.good = rollout->good;
+    stored.failed = rollout->failed;
     stored.interruption_count = rollout->interruption_count;
     rollout_message_encode(&stored, &value);
     outbox_write_job_meta(&self->outbox, ROLLOUT_META_PREFIX, job->name, buffer_view(&value));
@@ -174,6 +182,7 @@ static void load_own(struct job *job, const struct rollout_message *stored)
     struct job_rollout *rollout = job->rollout;
     const struct rollout_member *own = stored->members;
     rollout->good = stored->good;
+    rollout->failed = stored->failed;
     rollout->interruption_count = stored->interruption_count;
     rollout->own.version = own->version;
     if (own->phase <= ROLLOUT_READY)

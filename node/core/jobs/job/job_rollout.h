@@ -47,7 +47,8 @@ struct job_rollout {
     struct rollout_record record; // has no members on a worker
     struct rollout_member own;    // its reason points to the next member
     char reason[ROLLOUT_REASON_SIZE];
-    struct hash good; // digest of the version that this node has last committed, or zero
+    struct hash good;   // digest of the version that this node has last committed, or zero
+    struct hash failed; // likewise for a failure, but that of the fallback is never replaced
     uint32_t interruption_count;
     uint64_t written_serial, durable_serial, ticket;
 
@@ -63,8 +64,10 @@ struct job_rollout {
 
     // As a node of the job; times are monotonic:
     uint64_t begun_ms, prepare_ms, report_ms;
-    uint32_t report_count;                // since the phase or the arbiter has changed
-    struct hash view;                     // digest of the arbiter
+    uint64_t back_ms;      // when a service that works here leaves a rejected release; 0 until it is rejected
+    bool knows_back_stage; // so that time is final
+    uint32_t report_count; // since the phase or the arbiter has changed
+    struct hash view;      // digest of the arbiter
     const struct rollout_version *choice; // at the last review
     bool is_informed;                     // a peer has sent the outcome so far, or has had the time to
 

@@ -40,6 +40,11 @@ static void move(struct schedule *schedule, struct job *job, enum rollout_phase 
     reason_copy(rollout->reason, sizeof rollout->reason, reason);
     if (phase == ROLLOUT_COMMITTED)
         rollout->good = rollout->current.digest;
+    if (phase == ROLLOUT_FAILED &&
+        !(rollout->fallback.number && hash_equal(&rollout->failed, &rollout->fallback.digest)))
+        rollout->failed = rollout->current.digest;
+    else if (hash_equal(&rollout->failed, &rollout->good))
+        rollout->failed = (struct hash){0};
     publish(schedule, job);
 }
 
@@ -138,20 +143,26 @@ static const char *find_difference(const struct run *run, const struct job_rollo
     return run->secrets_stamp < rollout->current.secrets_stamp ? REASON_CONST(SERVICE_SECRET_CHANGED) : NULL;
 }
 
+static bool is_due_back(const struct self *self, const struct job_rollout *rollout)
+{
+    return rollout->back_ms && self->now_ms >= rollout->back_ms;
+}
+
 const char *trial_find_stop_reason(const struct schedule *schedule, struct job *job, const struct run *run)
 {
     const struct job_rollout *rollout = rollout_follow(schedule->jobs, job);
     const struct rollout_version *wanted = rollout_choose(schedule->jobs, job);
     if (wanted != &rollout->fallback)
         return wanted && rollout_has_turn(schedule->jobs, job) ? find_difference(run, rollout) : NULL;
-    const bool has_failed =
-        rollout->own.phase == ROLLOUT_FAILED || rollout->record.outcome == ROLLOUT_REJECTED;
+
     const bool has_passed = hash_equal(&run->command, &rollout->good);
     if (hash_equal(&run->command, &wanted->digest) || (has_passed && rollout->own.version < wanted->number))
         return NULL;
-    // Of the releases that an edit has superseded, one that has passed here may stay until the node's turn.
-    const bool may_stay = has_passed || !find_difference(run, rollout);
-    return may_stay && !has_failed ? NULL : REASON_CONST(SERVICE_ROLLED_BACK);
+    // A release that an edit has superseded stays until the node's turn, or the restart would exceed the
+    // stage.
+    return rollout->own.phase == ROLLOUT_FAILED || is_due_back(schedule->self, rollout)
+               ? REASON_CONST(SERVICE_ROLLED_BACK)
+               : NULL;
 }
 
 void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run)
@@ -168,7 +179,10 @@ void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run
         version = rollout->fallback_selects_self ? &rollout->fallback : &rollout->current;
     note_version(schedule, job, version);
     run->start.definition = version->id;
-    run->start.is_trial = version == &rollout->current && rollout->own.phase != ROLLOUT_COMMITTED;
+    // The last good version of the fleet is checked where it has failed, so that it cannot look healthy
+    // there.
+    run->start.is_trial = version == &rollout->current ? rollout->own.phase != ROLLOUT_COMMITTED
+                                                       : hash_equal(&rollout->failed, &version->digest);
     run->is_checked = !run->start.is_trial;
     run->command = version->digest;
     if (run->start.is_trial && rollout->own.phase == ROLLOUT_TRIAL)
@@ -194,6 +208,9 @@ void trial_on_result(struct schedule *schedule, struct job *job, const struct ru
         rollout->prepare_ms = schedule->self->now_ms + RECHECK_MS;
         move(schedule, job, ROLLOUT_BLOCKED, run->ended.reason);
     }
+    if (job->spec.is_ensured && run_id_equal(&run->id, &rollout->own.run) &&
+        rollout->own.phase == ROLLOUT_TRIAL)
+        reason_copy(rollout->reason, sizeof rollout->reason, run->ended.reason); // for review_ensured()
     if (job->spec.is_ensured || find_difference(run, rollout) ||
         !(result->status == LEDGER_OK || ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE)))
         return;
@@ -239,25 +256,49 @@ static void review_ensured(struct schedule *schedule, struct job *job)
     if (last->status == LEDGER_OPEN || last->secrets_stamp != current->secrets_stamp ||
         rollout_find_ensured(schedule->jobs, job, &last->cause) != current)
         return;
-    note_version(schedule, job, current);
-    if (last->status == LEDGER_OK)
+    if (job->rollout->own.phase != ROLLOUT_TRIAL || job->rollout->own.version != current->number)
+        note_version(schedule, job, current);
+    if (last->status == LEDGER_OK) {
         move(schedule, job, ROLLOUT_COMMITTED, "");
-    else
-        move(schedule, job, ROLLOUT_FAILED,
-             reason_make(REASON_RELEASE_RUN_ENDED, ledger_status_text(last->status)).packed);
+    } else if (job->rollout->own.phase != ROLLOUT_FAILED) {
+        struct reason why = reason_make(REASON_RELEASE_RUN_ENDED, ledger_status_text(last->status));
+        reason_append(&why, job->rollout->reason);
+        move(schedule, job, ROLLOUT_FAILED, why.packed);
+    }
+}
+
+// Returns the time at which this node leaves a rejected release, or UINT64_MAX once that has come. A service
+// that works here waits for its stage, so that the nodes do not all restart at once.
+static uint64_t review_rejection(struct schedule *schedule, struct job *job)
+{
+    struct job_rollout *rollout = job->rollout;
+    const enum rollout_phase phase = rollout->own.phase;
+    if (!rollout->back_ms) { // the arbiter's answer brings the stage
+        rollout->back_ms = schedule->self->now_ms + CONTACT_MS;
+        rollout->report_count = 0;
+    }
+    if (!job->spec.is_service || !job->run_count || (phase > ROLLOUT_READY && phase != ROLLOUT_COMMITTED))
+        rollout->back_ms = MIN_OF(rollout->back_ms, schedule->self->now_ms);
+    if (!is_due_back(schedule->self, rollout))
+        return rollout->back_ms;
+    if (hash_equal(&rollout->good, &rollout->current.digest)) {
+        rollout->good = (struct hash){0};
+        publish(schedule, job);
+    }
+    return UINT64_MAX;
 }
 
 uint64_t trial_review(struct schedule *schedule, struct job *job)
 {
     struct job_rollout *rollout = job->rollout;
     const bool is_rejected = rollout->record.outcome == ROLLOUT_REJECTED;
-    uint64_t next_ms = UINT64_MAX;
+    uint64_t next_ms = is_rejected ? review_rejection(schedule, job) : UINT64_MAX;
     if (job->spec.is_ensured)
         review_ensured(schedule, job);
     else if (schedule->self->now_ms >= rollout->begun_ms + CONTACT_MS)
         rollout->is_informed = true;
     else
-        next_ms = rollout->begun_ms + CONTACT_MS;
+        next_ms = MIN_OF(next_ms, rollout->begun_ms + CONTACT_MS);
 
     for (size_t i = 0; job->spec.is_service && job->run_count && i < schedule->runs->count; i++) {
         struct run *run = schedule->runs->items[i];
@@ -267,10 +308,7 @@ uint64_t trial_review(struct schedule *schedule, struct job *job)
         const uint64_t passes_ms = review_service(schedule, job, run);
         next_ms = MIN_OF(next_ms, passes_ms);
     }
-    if (is_rejected && hash_equal(&rollout->good, &rollout->current.digest)) {
-        rollout->good = (struct hash){0};
-        publish(schedule, job);
-    }
+
     if (schedule->self->drained && !job->run_count && rollout->own.phase == ROLLOUT_TRIAL)
         move(schedule, job, ROLLOUT_HOLDING, REASON_CONST(DRAINED));
     if (!rollout_is_staged(job))

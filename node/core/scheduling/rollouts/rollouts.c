@@ -14,6 +14,7 @@
 #include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/live_run_reports.h"
 #include "node/core/scheduling/scheduler/schedule.h"
+#include "node/ledger/rollout_plan.h"
 #include "proto/base/backoff.h"
 #include "proto/record/definition.h"
 
@@ -61,6 +62,10 @@ static void on_answer(struct schedule *schedule, struct job *job, const struct r
     struct job_rollout *rollout = job->rollout;
     const struct rollout_member *member = answer->members;
     rollout_record_raise(&rollout->record, answer->outcome, answer->is_proven);
+    if (answer->outcome == ROLLOUT_REJECTED && !rollout->knows_back_stage) {
+        rollout->knows_back_stage = true;
+        rollout->back_ms = schedule->self->now_ms + (uint64_t)answer->back_stage * DEFINITION_TRIAL_MS;
+    }
     if (member->sequence > rollout->own.sequence) { // from before a restart
         rollout->own.sequence = member->sequence;
         rollout->report_count = 0;
@@ -114,9 +119,8 @@ bool rollouts_receive(struct schedule *schedule, const struct node_id *from, str
 }
 
 static void send_member(struct schedule *schedule, struct job *job, const struct node_id *to,
-                        enum rollout_message_kind kind, const struct rollout_member *member)
+                        struct rollout_message message, const struct rollout_member *member)
 {
-    struct rollout_message message = rollout_describe(job, kind);
     message.members = member;
     message.member_count = 1;
     if (node_id_equal(to, &schedule->self->id))
@@ -137,7 +141,7 @@ static void report(struct schedule *schedule, struct job *job, const struct node
         rollout->report_ms = schedule->self->now_ms +
                              backoff_after_ms(is_slow ? &REPORT_SLOW : &REPORT_FAST, rollout->report_count++);
         rollout->own.sequence++;
-        send_member(schedule, job, arbiter, ROLLOUT_REPORT, &rollout->own);
+        send_member(schedule, job, arbiter, rollout_describe(job, ROLLOUT_REPORT), &rollout->own);
     }
     wake(schedule, job, rollout->report_ms);
 }
@@ -148,15 +152,23 @@ static void send_answers(struct schedule *schedule, struct job *job, uint64_t ad
     struct job_rollout *rollout = job->rollout;
     const bool is_new = rollout->announced != rollout->record.outcome;
     rollout->announced = rollout->record.outcome;
+    struct rollout_message answer = rollout_describe(job, ROLLOUT_ANSWER);
+    const uint32_t stage_size =
+        plan_stage_size(&jobs_definition(schedule->jobs, job)->stages, (uint32_t)rollout->record.count);
+    uint32_t back_count = 0; // nodes that go back in stages, after those on which the release has failed
     for (size_t i = 0; i < rollout->record.count; i++) {
         struct rollout_member *member = &rollout->record.members[i];
+        const bool has_its_stage = rollout->record.outcome == ROLLOUT_REJECTED &&
+                                   member->version > rollout->fallback.number &&
+                                   member->phase != ROLLOUT_FAILED;
+        answer.back_stage = has_its_stage ? 1 + back_count++ / stage_size : 0;
         if (!(member->needs_answer || (is_new && member->sequence)) ||
             (member->phase == ROLLOUT_ADMITTED && member->serial > admitted_serial))
             continue;
         member->needs_answer = false;
         if (!fleet_is_offline(schedule->fleet, &member->node) &&
             jobs_runs_on(schedule->jobs, job, &member->node))
-            send_member(schedule, job, &member->node, ROLLOUT_ANSWER, member);
+            send_member(schedule, job, &member->node, answer, member);
     }
 }
 

@@ -135,6 +135,34 @@ static void stages_follow_the_canary_and_pass_an_offline_node(void **state)
     scenario_end(world.sim);
 }
 
+// Checks that the starts from number `first` on are seconds apart, except on one node.
+static void expect_one_restart_at_a_time(const struct world *world, size_t first)
+{
+    const struct sim_start *starts = world->sim->check->starts;
+    for (size_t i = first + 1; i < world->sim->check->start_count; i++)
+        assert_true(starts[i].node == starts[i - 1].node ||
+                    starts[i].started_ms >= starts[i - 1].started_ms + 5000);
+}
+
+static void neither_a_fix_nor_a_rejection_exceeds_the_stage(void **state)
+{
+    (void)state;
+    struct world world = begin(10, SERVICE);
+    const size_t first = world.sim->check->start_count;
+    release(&world, GOOD);
+    while (count(&world, &world.new, EVER) < 2)
+        sim_run(world.sim, 100);
+    sim_run(world.sim, 6000);
+    release(&world, "for=2000000000");
+    while (count(&world, &world.new, EVER) < 5)
+        sim_run(world.sim, 100);
+    sim_run(world.sim, 6000);
+    release(&world, BAD);
+    expect(&world, 7, 0, REASON_RELEASE_REJECTED);
+    expect_one_restart_at_a_time(&world, first);
+    scenario_end(world.sim);
+}
+
 static void a_rejected_version_never_starts_again(void **state)
 {
     (void)state;
@@ -308,6 +336,7 @@ int main(void)
         cmocka_unit_test(a_service_that_moves_with_a_bad_version_takes_the_good_one_along),
         cmocka_unit_test(a_drained_canary_gives_up_its_place_and_a_silent_last_node_is_named),
         cmocka_unit_test(no_fault_widens_the_first_stage),
+        cmocka_unit_test(neither_a_fix_nor_a_rejection_exceeds_the_stage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
