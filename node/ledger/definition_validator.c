@@ -85,6 +85,9 @@ static const char *check_fanout(const struct definition *definition)
     if (kind != SPREAD_TASKS && strcmp(definition->zone, "local") == 0)
         return "`zone: local` gives each node its own due times, but a sharded, multi-node or rolling run "
                "needs the same times on all nodes; name a zone";
+    if (definition_find_stream(definition) && kind == SPREAD_ROLLING)
+        return "an edit of a job with `stream` reaches all nodes at once; `rolling` needs `restart` or "
+               "`ensure`";
     if (definition_find_stream(definition) || definition_is_service(definition))
         return "a job with `stream` or `restart` cannot split its runs into tasks; use `spread: all`";
     return NULL;

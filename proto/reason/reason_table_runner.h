@@ -366,7 +366,7 @@
         "|; see `katydid show {job:job}`, then edit or revert the job") \
     ROW(RELEASE_HALTED, OTHER, \
         "the rollout of version {version:number} has stopped, because it fails on {node}[: {cause:reason}]" \
-        "|; see `katydid show {job:job}`, then edit the job") \
+        "|; see `katydid show {job:job}`, then fix the job or its secrets") \
     ROW(RELEASE_FAILED, OTHER, \
         "version {version:number} failed on {node}[: {cause:reason}]|; see `katydid show {job:job}`") \
     ROW(RELEASE_BLOCKED, OTHER, \

@@ -428,7 +428,7 @@ static void collect(struct content_stream stream, const char *excludes, const ch
     report.collected = stream.ref;
     if (source.omitted_count)
         end(FILES_FAILED,
-            print_new("%.220s; all but %zu were collected", source.error, source.omitted_count));
+            print_new("all but %zu were collected: %.220s", source.omitted_count, source.error));
     end(FILES_DONE, find_unmatched(globs, count));
 }
 

@@ -66,7 +66,7 @@ class Releases(fleet_case.FleetCase):
             trials.add(self.rollout()["nodes"][0]["run"])
             self.assertEqual(len(trials), count)
         self.assertNotIn("broken", self.hub.run("revert", "app", "--print").stdout)
-        self.hub.run("revert", "app", "1", "--wait")
+        self.hub.run("revert", "app", "--wait")
         self.hub.run("apply", "-", "--wait", stdin=exported.replace("false", "true"))
         self.expect(state="succeeded", summary="v7 on 2", fallback_version=6)
 
@@ -156,6 +156,21 @@ class Releases(fleet_case.FleetCase):
         fleet.wait_until(lambda: self.rollout(pi)["state"] == "halted", 60, "the secret has failed")
         pi.run("drain", "--undo")
         self.assertEqual(fleet.wait_until(lambda: starts.exists() and starts.read_text().split(), 60, "pi starts")[0], "2")
+
+    @suite.slow
+    def test_a_node_that_went_back_alone_never_looks_healthy(self):
+        self.fleet.join("pi", self.hub, "--worker")
+        self.hub.add("app", "--restart", "always", "--workers", "--rolling", "100%", "--max-failures", "50%", "--env", "BAD=",
+                     "--check", 'test $KATYDID_NODE != "$BAD"', "--check-within", "5s", "--shell", "sleep 600", "--wait")
+        self.assertIn("v2 on 1, v1 on 1", self.hub.run("set", "app", "--env", "BAD=pi", "--wait").stderr)
+        self.assertIn("v3 on 1, v1 on 1", self.hub.run("set", "app", "--again", "--wait").stderr)
+        self.hub.run("set", "app", "--shell", "false", "--wait", status=FAILED)
+        fleet.wait_until(lambda: sum("its check" in (row["reason"] or "") and "exit" in row["reason"] for row in self.hub.ended("app", "failed")) >= 4,
+                         60, "the last good version fails its check on pi")
+
+    def test_wait_fails_if_no_node_is_left(self):
+        self.hub.add("app", "--ensure", "--shell", "true", "--wait")
+        self.assertIn("no node", self.hub.run("set", "app", "--where", "role=typo", "--wait", status=FAILED).stderr)
 
     def test_another_edit_ends_the_wait(self):
         self.hub.add("app", "--ensure", "--shell", "sleep 600")

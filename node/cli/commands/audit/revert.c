@@ -92,8 +92,9 @@ static uint64_t proven_incarnation(const struct change_list *list)
 
 // Prints the version as a job file, and finds the doubts about it.
 static int print_version(const struct change_list *list, const struct change *change, const char *wanted,
-                         struct buffer *out, struct gate_origin *ret_origin)
+                         struct buffer *out, struct apply_revert *revert)
 {
+    struct gate_origin *origin = &revert->origin;
     const struct session *session = list->session;
     CLEANUP(job_view_close)
     struct job_view old = {.signed_ = {.id = change->id, .signer_id = change->entry.envelope.signer}};
@@ -107,16 +108,14 @@ static int print_version(const struct change_list *list, const struct change *ch
     request.record = &change->id.hash;
     old.signed_.permission =
         permission_check_at(&session->trust.log, &old.signed_.signer_id, &request, clock_wall_ms());
-    *ret_origin = gate_origin_of_job(&session->trust, &old.signed_);
-    ret_origin->is_outdated = false; // the user has asked for an earlier version
-    ret_origin->is_named = wanted && strlen(wanted) >= GATE_DIGIT_COUNT_MIN;
-    // The signer of the present version, who may be a thief, can name any version as the one before.
-    const bool skips =
+    *origin = gate_origin_of_job(&session->trust, &old.signed_);
+    origin->is_outdated = false; // the user has asked for an earlier version
+    origin->is_named = wanted && strlen(wanted) >= GATE_DIGIT_COUNT_MIN;
+    revert->skips =
         !wanted && session->view.row && job->version + 1 != session->view.signed_.definition.version;
-    ret_origin->is_unproven = !ret_origin->is_named && (skips || is_ambiguous(list, change, wanted) ||
-                                                        job->incarnation != proven_incarnation(list));
-    print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version,
-                 ret_origin->author);
+    origin->is_unproven = !origin->is_named && (is_ambiguous(list, change, wanted) ||
+                                                job->incarnation != proven_incarnation(list));
+    print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version, origin->author);
     if (job->webhook.gateways && !session->view.signed_.definition.webhook.gateways)
         print_notice("%s: its webhook stays off; `katydid hook add` makes a new URL", name);
     buffer_add_format(out, "katydid: 1\njobs:\n");
@@ -148,8 +147,9 @@ int commands_revert(const struct command_line *line)
                             name_short_job(job), wanted ? "version " : "earlier version",
                             wanted ? wanted : "", name_short_job(job));
     struct apply_revert revert = {.present = session.view.signed_.id.hash};
-    RETURN_IF_ERROR(print_version(&list, change, wanted, &text, &revert.origin));
+    RETURN_IF_ERROR(print_version(&list, change, wanted, &text, &revert));
     if (command_line_has(line, "print")) { // the page shows the text and the warnings, and signs on a click
+        revert.origin.is_unproven |= revert.skips;
         if (revert.origin.is_denied)
             RETURN_IF_ERROR(gate_pass(line, &revert.origin, buffer_view(&text)));
         else

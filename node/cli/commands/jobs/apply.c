@@ -159,8 +159,10 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     } else {
         job_change_set_first(definition, view->dead_incarnation + 1, stamp);
     }
-    const int status =
-        sign_batch_add_definition(plan->batch, definition, plan->revert ? &plan->revert->origin : &inherited);
+    struct gate_origin origin = plan->revert ? plan->revert->origin : inherited;
+    origin.is_unproven |= plan->revert && plan->revert->skips &&
+                          !node_id_equal(&view->signed_.signer_id, &session->signer.operator_->id);
+    const int status = sign_batch_add_definition(plan->batch, definition, &origin);
     // Drop what points into `base`, which goes out of scope.
     definition->source = source;
     definition->settle_count = definition->replaced_count = definition->trigger_id_count = 0;

@@ -108,8 +108,9 @@ int rollout_view_check_options(const struct command_line *line, const struct def
                        repeats ? "--again" : "--wait without `any` or `all`");
 }
 
-// Returns true if an online node has yet to follow the outcome: to take a late turn, or to go back.
-static bool has_stragglers(const struct job_view *view)
+// Returns true if an online node has yet to follow the outcome: to take a late turn, or, unless that
+// `is_overdue`, to go back.
+static bool has_stragglers(const struct job_view *view, bool is_overdue)
 {
     const struct control_rollout *rollout = &view->row->rollout;
     const struct definition *definition = &view->signed_.definition;
@@ -118,8 +119,9 @@ static bool has_stragglers(const struct job_view *view)
         const struct control_rollout_group *group = &rollout->groups[i];
         const bool is_due = group->phase == ROLLOUT_UNKNOWN ||
                             (group->phase >= ROLLOUT_PREPARING && group->phase < ROLLOUT_FAILED);
-        const bool is_behind = rollout->state == CONTROL_ROLLOUT_REJECTED
-                                   ? goes_back && group->version > rollout->fallback_version
+        const bool is_behind = rollout->state == CONTROL_ROLLOUT_REJECTED || group->phase == ROLLOUT_FAILED
+                                   ? goes_back && !is_overdue && rollout->fallback_version &&
+                                         group->version > rollout->fallback_version
                                    : is_due && definition->spread == DEFINITION_SPREAD_ALL;
         if (is_behind && !group->is_offline)
             return true;
@@ -132,9 +134,9 @@ static bool has_ended(const struct job_view *view, bool is_overdue)
 {
     switch (view->row->rollout.state) {
     case CONTROL_ROLLOUT_SUCCEEDED:
-        return !has_stragglers(view);
+        return view->row->rollout.total_count && !has_stragglers(view, is_overdue);
     case CONTROL_ROLLOUT_REJECTED:
-        return !has_stragglers(view) || is_overdue;
+        return !has_stragglers(view, is_overdue);
     case CONTROL_ROLLOUT_BLOCKED:
         return is_overdue;
     default:
@@ -152,7 +154,8 @@ static const char *find_obstacle(const struct job_view *view, uint64_t release, 
         return "another edit has superseded it";
     if (!rollout->state)
         return "the agent does not report it; upgrade the agent to 1.2";
-    if (rollout->state >= CONTROL_ROLLOUT_HALTED)
+    if (rollout->state >= CONTROL_ROLLOUT_HALTED &&
+        (rollout->total_count || rollout->state != CONTROL_ROLLOUT_SUCCEEDED))
         return NULL;
     if (rollout->is_own_only)
         return "this node is a worker and knows only its own state; use a peer";
@@ -192,6 +195,8 @@ static int report_outcome(struct client *client, const struct job_view *view)
         print_notice("%s: rolled out: %s", name, summary);
         return COMMAND_DONE;
     }
+    if (rollout->state == CONTROL_ROLLOUT_REJECTED && has_stragglers(view, false))
+        print_notice("%s: the other nodes are going back stage by stage; see `katydid show %s`", name, name);
     if (rollout->failed_count && rollout->node_count)
         print_log(client, view->job, rollout->nodes);
     return print_failure(
