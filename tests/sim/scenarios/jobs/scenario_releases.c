@@ -300,6 +300,21 @@ static void a_minority_admits_nodes_only_if_the_others_were_offline_before_the_e
 }
 
 // The first fault comes at a random moment of the first admission.
+static void a_release_that_every_node_holds_back_is_reported_after_an_hour(void **state)
+{
+    (void)state;
+    struct world world = begin(11, SETUP);
+    for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
+        sim_node_power_cut(world.sim->nodes[i]);
+    for (size_t i = 0; i < PEER_COUNT; i++)
+        sim_answer_free(sim_client_request(world.sim, world.sim->nodes[i],
+                                           &(struct control_request){.kind = CONTROL_DRAIN}));
+    release(&world, "for=1000");
+    sim_run(world.sim, MINUTES(60));
+    expect(&world, 7, 0, REASON_RELEASE_BLOCKED);
+    scenario_end(world.sim);
+}
+
 static void no_fault_widens_the_first_stage(void **state)
 {
     (void)state;
@@ -336,6 +351,7 @@ int main(void)
         cmocka_unit_test(a_service_that_moves_with_a_bad_version_takes_the_good_one_along),
         cmocka_unit_test(a_drained_canary_gives_up_its_place_and_a_silent_last_node_is_named),
         cmocka_unit_test(no_fault_widens_the_first_stage),
+        cmocka_unit_test(a_release_that_every_node_holds_back_is_reported_after_an_hour),
         cmocka_unit_test(neither_a_fix_nor_a_rejection_exceeds_the_stage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
