@@ -83,6 +83,13 @@ class Shares(fleet_case.FleetCase):
             node.run("emit", "lab/unrelated", *self.guest)
         fleet.wait_until(lambda: any(node.ended(f"lab/j{i}", "ok") for i in range(4)), 30, "a follower runs")
 
+    def test_the_preparation_of_a_release_counts_towards_the_pace(self):
+        self.start()
+        self.node.run("key", "grant", "guest", "--triggers", "4")
+        self.node.run("add", "lab/app", *self.guest, *fleet.USER, "--ensure", "--rolling", "1", "--when", "command=false",
+                      *(f"--env=V{i}={'x' * 1000}" for i in range(25)), "--", "true")
+        self.expect("key guest", "runs per second")
+
     def test_waiting_tasks(self):
         self.start()
         node = self.node

@@ -177,9 +177,7 @@ static bool poll_sensors(struct contents *contents, struct kept_job *kept, const
         return true;
     if (self->now_ms >= kept->sense_ms) {
         kept->sense_ms = self->now_ms + SENSE_RETRY_MS;
-        runner_feed_record(self, &job->spec.definition_id);
-        outbox_frame(&self->outbox,
-                     &(struct frame){.kind = FRAME_SENSORS, .record = job->spec.definition_id});
+        (void)runner_feed_question(self, FRAME_SENSORS, &job->spec.definition_id);
     }
     kept->review_ms = MIN_OF(kept->review_ms, kept->sense_ms);
     return self->now_ms < kept->allowed_ms;

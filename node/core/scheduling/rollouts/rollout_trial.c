@@ -76,9 +76,9 @@ static uint64_t prepare(struct schedule *schedule, struct job *job)
         return UINT64_MAX;
     }
     if (self->now_ms >= rollout->prepare_ms) {
-        rollout->prepare_ms = self->now_ms + RECHECK_MS;
-        runner_feed_record(self, &rollout->current.id);
-        outbox_frame(&self->outbox, &(struct frame){.kind = FRAME_PREPARE, .record = rollout->current.id});
+        const bool has_asked = runner_feed_question(self, FRAME_PREPARE, &rollout->current.id);
+        rollout->prepare_ms =
+            self->now_ms + (has_asked ? RECHECK_MS : PREPARE_MS + random_below(&self->random, RECHECK_MS));
     }
     return rollout->prepare_ms;
 }
