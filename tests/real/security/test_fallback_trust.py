@@ -1,12 +1,16 @@
 # test_fallback_trust.py - naming a last good version gives no key and no worker more than it had.
+import contextlib
 import pathlib
 
+import control
 import fleet
 import fleet_case
+import store_files
 import test_history_forgery as forgery
 from test_history_forgery import DEFINITION
 
 EDITED_FROM, RELEASE, FALLBACK, IS_UPGRADE = 6, 860, 1500, 820
+CONTENT, FETCH, MISSING = 29, 2, 3  # proto/local/control_protocol.h
 ALWAYS = forgery.encode({1: 2, 3: 1000, 8: 1, 640: 1})
 
 
@@ -58,6 +62,23 @@ class FallbackTrust(fleet_case.FleetCase):
         kiosk.stop()
         disk = b"".join(path.read_bytes() for path in pathlib.Path(kiosk.directory).rglob("*") if path.is_file())
         self.assertEqual((b"public-marker" in disk, b"private-marker" in disk), (True, False))
+
+    def test_a_worker_gets_no_files_from_before_a_move(self):
+        kiosk, path = self.fleet.join("kiosk", self.node, "--worker"), pathlib.Path(self.fleet.path("data"))
+        path.write_text("private")
+        self.node.add("app", "--node", "one", "--attach", str(path), "--collect", "out", "--shell", "echo $KATYDID_NODE >out")
+        self.node.run("run", "app", "--wait")
+        self.node.stop()
+        private = store_files.execute(self.node, "SELECT hash, size FROM content_use")
+        self.node.start()
+        path.write_text("public")
+        self.node.run("set", "app", "--node", "kiosk", "--attach", str(path))
+        self.node.run("run", "app", "--wait")
+        self.assertEqual(len(private), 2)
+        for content, size in private:
+            for node, status in (self.node, 0), (kiosk, MISSING):
+                with contextlib.closing(control.Client(node)) as client:
+                    self.assertEqual(client.ask(forgery.encode({1: CONTENT, 2: b"main/app", 800: FETCH, 801: content, 802: size}))[0], status)
 
     def test_the_history_says_that_an_upgrade_ignores_its_user(self):
         first = self.define(b"job", {32: b"nobody"})

@@ -134,18 +134,34 @@ static void start_read(struct contents *contents, const struct node_id *from, st
                                        .detail = base_copy(&want, sizeof want)});
 }
 
+// Returns a query for the job's chunks that `node` may get. It points into `hidden`.
+static struct effect_query limit_query(const struct jobs *jobs, const struct node_id *node, const char *job,
+                                       struct buffer *hidden)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_CHUNK,
+                                 .is_collected = worker_only_takes_files(jobs, node, job)};
+    hidden->size = 0;
+    worker_list_hidden_files(jobs, node, job, hidden);
+    query.ids = buffer_view(hidden);
+    if (fleet_is_worker(jobs->fleet, node) && !worker_takes_files(jobs, node, job))
+        query.collector = *node;
+    return query;
+}
+
 bool chunk_server_on_want(struct contents *contents, const struct node_id *from, struct bytes body)
 {
     struct chunk_wants wants;
     if (!chunk_wants_decode(body, &wants))
         return false;
+    CLEANUP(buffer_deinit) struct buffer hidden = {0};
+    struct effect_query query = {0};
     for (size_t i = 0; i < wants.count; i++) {
-        const struct want want = {.message = wants.items[i]};
-        const bool is_taker = worker_only_takes_files(contents->jobs, from, want.message.job);
-        if (is_taker || worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
-            start_read(contents, from, want,
-                       (struct effect_query){
-                           .kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash, .is_collected = is_taker});
+        if (!i || strcmp(wants.items[i].job, wants.items[i - 1].job) != 0)
+            query = limit_query(contents->jobs, from, wants.items[i].job, &hidden);
+        query.cause = wants.items[i].hash;
+        if (query.is_collected ||
+            worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, wants.items[i].job))
+            start_read(contents, from, (struct want){.message = wants.items[i]}, query);
     }
     return true;
 }

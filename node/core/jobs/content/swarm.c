@@ -122,7 +122,8 @@ static struct picker_partner *add_partner(struct swarm *swarm, const struct node
     return find_partner(swarm, node);
 }
 
-// Leaves out the replicas that are too old for the job, because they refuse its files.
+// Leaves out the replicas that are too old for the job, because they refuse its files, or that may not have
+// them.
 static struct owner_rank replicas_of(const struct swarm *swarm)
 {
     struct jobs *jobs = swarm->contents->jobs;
@@ -131,7 +132,8 @@ static struct owner_rank replicas_of(const struct swarm *swarm)
     if (job && jobs_definition(jobs, job))
         owner_rank(jobs, job, NULL, 0, &rank);
     for (size_t i = rank.count; i-- > 0;)
-        if (jobs_find_missing_feature(jobs->fleet, jobs_definition(jobs, job), &rank.nodes[i]))
+        if (jobs_find_missing_feature(jobs->fleet, jobs_definition(jobs, job), &rank.nodes[i]) ||
+            !worker_may_know_files(jobs, &rank.nodes[i], swarm->job, &swarm->request.ref.hash))
             SORTED_REMOVE(rank.nodes, rank.count, i);
     return rank;
 }

@@ -1,6 +1,7 @@
 #include "node/core/jobs/job/worker_scope.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
@@ -110,10 +111,47 @@ static bool takes_content(const struct definition *taker, const char *job)
            (definition_has_each(taker) && strcmp(taker->each.job, job) == 0);
 }
 
+static bool has_hash(const struct buffer *list, const struct hash *hash)
+{
+    for (size_t at = 0; at < list->size; at += HASH_SIZE)
+        if (memcmp(list->data + at, hash, HASH_SIZE) == 0)
+            return true;
+    return false;
+}
+
+void worker_list_hidden_files(const struct jobs *jobs, const struct node_id *node, const char *job,
+                              struct buffer *out)
+{
+    const struct directory_node *worker = directory_find(&jobs->self->directory, node);
+    const struct table_job *row = worker && worker->is_worker ? jobs_row(jobs, job) : NULL;
+    CLEANUP(buffer_deinit) struct buffer own = {0}, others = {0};
+    for (const struct table_record *record = row ? row->records : NULL; record; record = record->next) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        const struct definition version = table_record_as_definition(record, &arena);
+        if (version.files.attached.size_bytes)
+            buffer_add(directory_node_is_selected(worker, &version) ? &own : &others,
+                       &version.files.attached.hash, HASH_SIZE);
+    }
+    for (size_t at = 0; at < others.size; at += HASH_SIZE)
+        if (!has_hash(&own, (const struct hash *)(others.data + at)))
+            buffer_add(out, others.data + at, HASH_SIZE);
+}
+
+bool worker_may_know_files(const struct jobs *jobs, const struct node_id *node, const char *job,
+                           const struct hash *content)
+{
+    CLEANUP(buffer_deinit) struct buffer hidden = {0};
+    worker_list_hidden_files(jobs, node, job, &hidden);
+    return !has_hash(&hidden, content);
+}
+
 bool worker_only_takes_files(const struct jobs *jobs, const struct node_id *node, const char *job)
 {
-    if (worker_may_speak(jobs, node, MESSAGE_CHUNK_WANT, job))
-        return false;
+    return !worker_may_speak(jobs, node, MESSAGE_CHUNK_WANT, job) && worker_takes_files(jobs, node, job);
+}
+
+bool worker_takes_files(const struct jobs *jobs, const struct node_id *node, const char *job)
+{
     for (size_t i = 0; i < jobs->count; i++) {
         const struct job *taker = jobs->items[i];
         if ((taker->spec.takes_upstream_files || taker->spec.has_each) && taker->row &&
