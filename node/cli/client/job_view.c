@@ -123,9 +123,13 @@ static bool may_inherit_fallback(const struct signer *signer, const struct job_v
         return false;
     struct permission_request request = permission_for_fallback(&base->definition, &named.definition);
     request.record = &base->id.hash;
+    // The other key chooses its version's number, and can repeat one to hide the version in between.
+    const bool is_adjacent = named.definition.version + 1 == base->definition.version &&
+                             hash_equal(&named.id.hash, &base->definition.edited_from) &&
+                             !base->definition.settle_count && !view->row->conflict_total &&
+                             !sign_has_higher_version(signer, &named.definition);
     return node_id_equal(&named.signer_id, &base->signer_id) ||
-           (named.definition.version + 1 == base->definition.version &&
-            permission_check(log, &base->signer_id, &request) == PERMISSION_GRANTED);
+           (is_adjacent && permission_check(log, &base->signer_id, &request) == PERMISSION_GRANTED);
 }
 
 void job_view_judge_base(const struct signer *signer, const struct job_view *view,

@@ -1,10 +1,13 @@
 # test_fallback_trust.py - naming a last good version gives no key and no worker more than it had.
 import contextlib
 import pathlib
+import subprocess
 
 import control
 import fleet
 import fleet_case
+import needs
+import network
 import store_files
 import test_history_forgery as forgery
 from test_history_forgery import DEFINITION
@@ -43,6 +46,28 @@ class FallbackTrust(fleet_case.FleetCase):
         self.node.run("revert", "app", "2")
         self.assertFalse(self.fallback())
 
+    def test_revert_asks_for_a_fallback_that_another_key_chose(self):
+        self.key_file = self.node.operator("guest", "--namespace", "main", "--user", "nobody")
+        hidden = self.release(1, b"nobody", {})
+        self.release(2, b"nobody", {EDITED_FROM: hidden, FALLBACK: hidden, 31: b"false"})
+        self.node.run("set", "app", "--shell", "exit 2")
+        self.assertIn("--accept", self.node.run("revert", "app", status=fleet.FAILED).stderr)
+
+    @needs.attacker
+    def test_a_repeated_number_hides_no_version(self):
+        kiosk, path = self.fleet.join("kiosk", self.node, "--worker"), pathlib.Path(self.fleet.path("record"))
+        kiosk.stop()
+        retired = self.release(1, b"nobody", {})
+        self.release(2, b"nobody", {EDITED_FROM: retired})
+        self.key_file = self.node.operator("guest", "--namespace", "main", "--user", "nobody")
+        self.put = lambda *content: path.write_bytes(self.sign(*content)[0])  # the control socket refuses a tie
+        self.release(2, b"nobody", {EDITED_FROM: retired, FALLBACK: retired, 31: b"false"})
+        subprocess.run([fleet.ATTACKER, "push", kiosk.directory, f"{self.node.address}:{network.PORT}", path], check=True)
+        fleet.wait_until(lambda: len(self.rows("app")) == 3, 60, "the record has arrived")
+        self.assertIn("--accept", self.node.run("revert", "app", status=fleet.FAILED).stderr)
+        self.node.run("set", "app", "--shell", "exit 2")
+        self.assertFalse(self.fallback())
+
     def test_nor_does_an_adoption(self):
         self.plant(b"nobody")
         self.node.run("key", "revoke", "guest", "--adopt", "--accept", "all")
@@ -51,7 +76,7 @@ class FallbackTrust(fleet_case.FleetCase):
     def test_a_fix_keeps_the_fallback_of_another_key(self):
         key = self.node.operator("ci", "--namespace", "main", "--user", fleet.LOGIN)
         self.node.add("app", "--restart", "always", "--shell", "sleep 600")
-        self.node.run("set", "app", "--operator", key, "--shell", "false")
+        self.node.run("set", "app", "--operator", key, "--keys", self.fleet.path("ci"), "--shell", "false")
         self.node.run("set", "app", "--shell", "exit 2")
         self.assertEqual(self.fallback(), 1)
 

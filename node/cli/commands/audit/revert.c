@@ -70,6 +70,31 @@ static bool is_ambiguous(const struct change_list *list, const struct change *ch
     return false;
 }
 
+// Returns true if going back to `change` passes over a version of another key than its own, apart from the
+// present one. A signer chooses the number of its version, so a gap in the numbers does not show that. Sets
+// `*ret_passes_any` if it passes over any.
+static bool passes_over_others(const struct change_list *list, const struct change *change,
+                               const struct definition *job, bool *ret_passes_any)
+{
+    bool has_other = false;
+    for (size_t i = 0; i < list->count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        const struct change *other = list->items[i];
+        struct definition version;
+        if (hash_equal(&other->id.hash, &change->id.hash) ||
+            hash_equal(&other->id.hash, &list->session->view.signed_.id.hash) ||
+            other->entry.envelope.kind != ENVELOPE_DEFINITION ||
+            strcmp(other->entry.subject, list->subject) != 0 ||
+            definition_decode(other->entry.envelope.body, &arena, &version))
+            continue;
+        if (version.incarnation != job->incarnation || version.version < job->version)
+            continue;
+        *ret_passes_any = true;
+        has_other |= !node_id_equal(&other->entry.envelope.signer, &change->entry.envelope.signer);
+    }
+    return has_other;
+}
+
 // Returns the job's last incarnation, or 0 if the agent may be hiding a later version. A deletion names no
 // version, so only the user's own one proves which was the last.
 static uint64_t proven_incarnation(const struct change_list *list)
@@ -111,9 +136,10 @@ static int print_version(const struct change_list *list, const struct change *ch
     *origin = gate_origin_of_job(&session->trust, &old.signed_);
     origin->is_outdated = false; // the user has asked for an earlier version
     origin->is_named = wanted && strlen(wanted) >= GATE_DIGIT_COUNT_MIN;
-    revert->skips =
-        !wanted && session->view.row && job->version + 1 != session->view.signed_.definition.version;
-    origin->is_unproven = !origin->is_named && (is_ambiguous(list, change, wanted) ||
+    const bool is_chosen = !wanted && session->view.row; // by the signer of the present version
+    revert->skips = is_chosen && job->version + 1 != session->view.signed_.definition.version;
+    const bool skips_others = is_chosen && passes_over_others(list, change, job, &revert->skips);
+    origin->is_unproven = !origin->is_named && (skips_others || is_ambiguous(list, change, wanted) ||
                                                 job->incarnation != proven_incarnation(list));
     print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version, origin->author);
     if (job->webhook.gateways && !session->view.signed_.definition.webhook.gateways)

@@ -161,7 +161,8 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     }
     struct gate_origin origin = plan->revert ? plan->revert->origin : inherited;
     origin.is_unproven |= plan->revert && plan->revert->skips &&
-                          !node_id_equal(&view->signed_.signer_id, &session->signer.operator_->id);
+                          !(node_id_equal(&view->signed_.signer_id, &origin.key) &&
+                            node_id_equal(&origin.key, &session->signer.operator_->id));
     const int status = sign_batch_add_definition(plan->batch, definition, &origin);
     // Drop what points into `base`, which goes out of scope.
     definition->source = source;

@@ -7,8 +7,8 @@
 struct apply_revert {
     struct gate_origin origin; // the version that the job file was printed from
     struct hash present;       // id of the version to replace, or zero if the job is deleted
-    // `origin` is further back than the version before. Unless the user has signed the present one, its
-    // signer may be a thief, who can name any.
+    // `origin` is further back than the version before. Unless the user has signed both it and the present
+    // one, a thief may have chosen it.
     bool skips;
 };
 
