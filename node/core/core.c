@@ -280,6 +280,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_SENSORS:
         keeper_on_sensors(&core->ledger.contents, &frame->record, frame->ok);
         return;
+    case FRAME_PROBE:
+        probe_on_frame(&core->schedule, frame);
+        return;
     case FRAME_BALLOT:
         vote_wait_on_ballot(&core->schedule, frame);
         return;
@@ -296,9 +299,8 @@ static void runner_frame(struct core *core, const struct frame *frame)
         else
             buffer_frame(core, frame);
         return;
-    case FRAME_DRAINED: // handled by the I/O layer, which reads the pipes
-    default:
-        return; // the other frames are sent to the runner, never by it
+    default: // FRAME_DRAINED is for the I/O layer, and the others are sent to the runner
+        return;
     }
 }
 

@@ -116,6 +116,7 @@ void core_free(struct core *core)
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
     remote_dispatch_deinit(&core->schedule.remote);
+    free(core->schedule.probes.items);
     task_backlog_deinit(&core->schedule.tasks);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);

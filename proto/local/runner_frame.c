@@ -327,6 +327,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_PREPARE] = {record, ok, rule, reason},
     [FRAME_CHECKED] = {run},
     [FRAME_SENSORS] = {record, ok},
+    [FRAME_PROBE] = {run, start, offset, ok},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

@@ -102,6 +102,9 @@ enum frame_kind {
     FRAME_CHECKED,
     // Asks whether the sensor conditions of the definition `record` hold. The reply has `record` and `ok`.
     FRAME_SENSORS,
+    // Like START, but only asks whether the conditions hold. Once that is known, the reply has `run` and
+    // `ok`.
+    FRAME_PROBE,
     FRAME_KIND_COUNT,
 };
 

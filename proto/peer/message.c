@@ -135,7 +135,7 @@ int message_dispatch_decode(struct bytes body, struct message_dispatch *ret)
     uint8_t kind = reader_u8(&reader), is_overdue = reader_u8(&reader);
     uint64_t since_ms = reader_u64(&reader);
     uint32_t number = reader_u32(&reader);
-    bool is_valid = !reader.failed && kind >= MESSAGE_DISPATCH_OFFER && kind <= MESSAGE_DISPATCH_STARTED &&
+    bool is_valid = !reader.failed && kind >= MESSAGE_DISPATCH_OFFER && kind <= MESSAGE_DISPATCH_FAILS &&
                     is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
                     !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
                     claims->count == 1;

@@ -352,6 +352,11 @@ enum message_dispatch_kind {
     MESSAGE_DISPATCH_DEFERRED,
     // From the executor to the replicas: the command started at `since_ms`.
     MESSAGE_DISPATCH_STARTED,
+    // The job's owner asks whether the run's conditions hold on the receiver, which sends one of the next
+    // two.
+    MESSAGE_DISPATCH_PROBE,
+    MESSAGE_DISPATCH_HOLDS,
+    MESSAGE_DISPATCH_FAILS,
 };
 
 struct message_dispatch {

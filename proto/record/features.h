@@ -41,7 +41,8 @@ struct definition;
 #define FEATURES_TRIGGER_IDS "trigger-ids" // since 1.2: definition.trigger_ids
 #define FEATURES_ROUNDS      "rounds"      // since 1.2: struct ledger_round
 #define FEATURES_PARAMETERS  "parameters"  // since 1.2: parameters.h
-#define FEATURES_EACH        "each"        // since 1.2: struct definition_each
+#define FEATURES_PROBES      FEATURES_ROLLOUTS // MESSAGE_DISPATCH_PROBE; the same release needs no further tag
+#define FEATURES_EACH        "each"            // since 1.2: struct definition_each
 
 enum {
     FEATURES_COUNT_MAX = 32,

@@ -83,6 +83,43 @@ void gate_submit(struct gate gate, const struct frame_start *start)
     try_start(&gate, start, false);
 }
 
+// A payload goes only to the chosen node, and without it no command is authorized.
+static int check_only_sensors(struct gate gate, struct check *check)
+{
+    struct conditions_item sensors[CONDITIONS_COUNT_MAX];
+    const struct conditions all = check->definition.when;
+    check->definition.when = (struct conditions){sensors, 0};
+    for (size_t i = 0; i < all.count; i++)
+        if (all.items[i].kind != CONDITIONS_COMMAND)
+            sensors[check->definition.when.count++] = all.items[i];
+    const int outcome = gate.host->check_conditions(gate.owner, check);
+    check->definition.when = all;
+    return outcome;
+}
+
+void gate_probe(struct gate gate, const struct frame *request)
+{
+    CLEANUP(check_deinit) struct check check = {0};
+    const struct check_context context = gate.host->context(gate.owner);
+    struct frame reply = *request;
+    int outcome = check_start(&check, &context, &request->start);
+    if (outcome == CHECK_NEED) {
+        gate.host->send(gate.owner, &check, &(struct frame){.kind = FRAME_NEED, .record = check.needed});
+        return;
+    }
+    if (!check.rule && outcome) // stale
+        return;
+    if (!outcome)
+        outcome =
+            gate.host->check_files(gate.owner, &check) || gate.host->check_conditions(gate.owner, &check);
+    else if (reason_code(check.reason.packed) == REASON_WAITS_FOR_PAYLOAD)
+        outcome = check_only_sensors(gate, &check);
+    reply.ok = !outcome;
+    if (reply.ok ||
+        (check.rule != FRAME_RULE_PENDING && reason_code(check.reason.packed) != REASON_NOT_YET_DUE))
+        gate.host->send(gate.owner, &check, &reply);
+}
+
 void gate_prepare(struct gate gate, const struct hash *definition)
 {
     CLEANUP(check_deinit) struct check check = {0};

@@ -44,6 +44,8 @@ struct gate { // all is borrowed
 void gate_submit(struct gate gate, const struct frame_start *start);
 // Answers a FRAME_PREPARE for the definition with this id: takes the steps of a START up to the conditions.
 void gate_prepare(struct gate gate, const struct hash *definition);
+// Answers a FRAME_PROBE, unless it has to be repeated.
+void gate_probe(struct gate gate, const struct frame *request);
 // Checks again the parked STARTs whose record is among `answers`, and denies the stale ones.
 void gate_retry_parked(struct gate gate, const struct verified_answer *answers, size_t answer_count);
 

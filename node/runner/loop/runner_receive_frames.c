@@ -132,6 +132,12 @@ static void on_start(struct runner *runner, const struct frame *frame)
     buffer_deinit(&runner->verified.proofs.payload);
 }
 
+static void on_probe(struct runner *runner, const struct frame *frame)
+{
+    flush_records(runner);
+    gate_probe(gate_of(runner), frame);
+}
+
 static void on_payload(struct runner *runner, const struct frame *frame)
 {
     proofs_add_payload(&runner->verified.proofs, frame);
@@ -262,6 +268,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_WITHDRAW] = on_withdraw,
     [FRAME_START] = on_start,
     [FRAME_PREPARE] = on_prepare,
+    [FRAME_PROBE] = on_probe,
     [FRAME_SENSORS] = on_sensors,
     [FRAME_VOTES] = on_votes,
     [FRAME_PAYLOAD] = on_payload,

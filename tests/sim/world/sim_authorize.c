@@ -198,9 +198,12 @@ static struct gate gate_of(struct sim_runner *runner)
     return (struct gate){&HOST, runner, &runner->real->parked, &runner->real->ballots};
 }
 
-void sim_authorize_prepare(struct sim_runner *runner, const struct hash *definition)
+void sim_authorize_prepare(struct sim_runner *runner, const struct frame *frame)
 {
-    gate_prepare(gate_of(runner), definition);
+    if (frame->kind == FRAME_PROBE)
+        gate_probe(gate_of(runner), frame);
+    else
+        gate_prepare(gate_of(runner), &frame->record);
 }
 
 void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start)

@@ -42,7 +42,7 @@ void sim_authorize_close(struct sim_runner *runner); // drops all that the runne
 void sim_authorize_record(struct sim_runner *runner,
                           const struct frame *frame); // FRAME_RECORD or FRAME_PROOF
 void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start);
-void sim_authorize_prepare(struct sim_runner *runner, const struct hash *definition);
+void sim_authorize_prepare(struct sim_runner *runner, const struct frame *frame);
 // Checks the parked STARTs that are stale or waited for `answer`, which may be NULL.
 void sim_authorize_parked(struct sim_runner *runner, const struct verified_answer *answer);
 

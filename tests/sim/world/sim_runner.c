@@ -236,7 +236,8 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         sim_authorize_record(runner, frame);
         return;
     case FRAME_PREPARE:
-        sim_authorize_prepare(runner, &frame->record);
+    case FRAME_PROBE:
+        sim_authorize_prepare(runner, frame);
         break;
     case FRAME_START:
         sim_authorize_start(runner, &frame->start);

@@ -194,6 +194,7 @@ void support_core_deinit(struct support_core *core)
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
     remote_dispatch_deinit(&core->schedule.remote);
+    free(core->schedule.probes.items);
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);

@@ -83,7 +83,7 @@ void runner_feed_record(struct self *self, const struct hash *id)
         feed_event(self, id);
 }
 
-bool runner_feed_question(struct self *self, uint8_t kind, const struct hash *definition)
+bool runner_feed_charge(struct self *self, const struct hash *definition)
 {
     enum { RUN_BYTES = 256 }; // of a definition, which cost as much as one run
     const struct table_record *record = table_find_record(&self->table, &(struct record_id){*definition});
@@ -93,6 +93,13 @@ bool runner_feed_question(struct self *self, uint8_t kind, const struct hash *de
     if (table_shares_must_wait(&self->table.shares, &self->authority, &key, NULL))
         return false;
     table_shares_add_runs(&self->table.shares, &self->authority, &key, 1 + record->size / RUN_BYTES);
+    return true;
+}
+
+bool runner_feed_question(struct self *self, uint8_t kind, const struct hash *definition)
+{
+    if (!runner_feed_charge(self, definition))
+        return false;
     runner_feed_record(self, definition);
     outbox_frame(&self->outbox, &(struct frame){.kind = kind, .record = *definition});
     return true;

@@ -27,6 +27,7 @@ void runner_feed_bytes(struct self *self, struct bytes envelope); // sends one c
 // Sends a definition, and a frame of `kind` that asks about it. Since such questions are repeated, they count
 // towards the pace of its key (crdt/table_shares.h). Returns false, and sends nothing, if the key must wait.
 bool runner_feed_question(struct self *self, uint8_t kind, const struct hash *definition);
+bool runner_feed_charge(struct self *self, const struct hash *definition); // only counts such a question
 
 // Reports that a definition has left or entered the view of this attached worker (ingest/withdrawals.h).
 void runner_feed_withdrawal(struct self *self, const struct hash *id, bool is_withdrawn);

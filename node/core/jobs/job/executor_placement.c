@@ -278,6 +278,10 @@ static bool is_allowed(const struct choice *choice, const struct node_id *id)
         choice->can_dispatch && !is_unreachable(choice->jobs, id) && !has_no_path(choice->request, id);
     if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !can_dispatch)
         return false;
+    if (choice->request->excluded_count &&
+        (node_id_is_among(id, choice->request->excluded, choice->request->excluded_count) ||
+         fleet_lacks_feature(choice->jobs->fleet, id, FEATURES_PROBES)))
+        return false;
     return is_pinned(key) ? node_id_equal(id, &key->target) : placement_allows(choice->jobs, key, id);
 }
 

@@ -36,6 +36,9 @@ struct placement_request {
     size_t declined_count;
     const struct node_id *unreachable; // live nodes to which the owner has no path; never chosen
     size_t unreachable_count;
+    const struct node_id
+        *excluded; // never chosen either; if there are any, nor is a node without FEATURES_PROBES
+    size_t excluded_count;
     // The owner is busy and wants another node to run the attempt; only nodes with a free slot qualify
     bool is_offload;
 };

@@ -27,6 +27,7 @@ static void job_free(struct job *job)
     free(job->path_warning);
     free(job->vote_problem);
     free(job->obstacle);
+    free(job->probes);
     free(job->obstructed_version);
     free(jobs_takeover(job)->peers);
     free(jobs_takeover(job)->early);

@@ -116,6 +116,14 @@ static void handle_offer(struct takeovers *takeovers, const struct job *job,
     send_reply(takeovers, message, has_slot ? MESSAGE_DISPATCH_ACCEPT : MESSAGE_DISPATCH_FULL);
 }
 
+// The owner asks again, by when a missing record may have arrived.
+static void handle_probe(struct takeovers *takeovers, const struct job *job,
+                         const struct message_dispatch *message)
+{
+    if (is_from_owner(takeovers, job, &message->claim) && !find_obstacle(takeovers, job, message))
+        probe_on_request(takeovers->schedule, message);
+}
+
 static void close_unstarted(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,
                             const struct ledger_result *result)
 {
@@ -264,6 +272,7 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
     const struct self *self = takeovers->self;
     struct job *job = jobs_find(takeovers->jobs, claim->occurrence.job);
     const bool is_request = message.kind == MESSAGE_DISPATCH_OFFER ||
+                            message.kind == MESSAGE_DISPATCH_PROBE ||
                             message.kind == MESSAGE_DISPATCH_START || message.kind == MESSAGE_DISPATCH_CANCEL;
     if (is_request &&
         worker_rule_from(takeovers->fleet, from, WORKER_MESSAGE, MESSAGE_DISPATCH) != WORKER_ALLOWED) {
@@ -279,6 +288,8 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
             return true;
         if (message.kind == MESSAGE_DISPATCH_STARTED)
             starts_on_confirmed(takeovers->schedule, job, &message);
+        else if (message.kind >= MESSAGE_DISPATCH_HOLDS)
+            probe_on_answer(takeovers->schedule, job, &message);
         else if (remote_dispatch_on_reply(takeovers->schedule, job, &message))
             takeover_repeat(takeovers, job);
         return true;
@@ -291,6 +302,8 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
         takeover_note_epoch(takeovers, job, &claim->epoch);
     if (message.kind == MESSAGE_DISPATCH_OFFER)
         handle_offer(takeovers, job, &message);
+    else if (message.kind == MESSAGE_DISPATCH_PROBE)
+        handle_probe(takeovers, job, &message);
     else
         handle_dispatch(takeovers, job, &message);
     return true;

@@ -19,22 +19,26 @@ int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pe
     return run_kind_of_key(&pending->key) == RUN_BACKFILL ? schedule->self->wall_ms : pending->start_ms;
 }
 
-// Returns the trigger's next due time, at which this attempt stops waiting for its start conditions so that
-// attempts do not pile up. Returns INT64_MAX if no later due time ends the wait.
-static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
+int64_t condition_replaced_ms(const struct schedule *schedule, const struct job *job,
+                              const struct attempts_key *key, int64_t ready_ms)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    struct attempts_key next = run->key;
+    struct attempts_key next = *key;
     bool is_of_calendar = run_kind_of_key(&next) == RUN_CALENDAR &&
                           jobs_find_trigger(job, next.schedule_version, next.trigger) &&
                           job->triggers[next.trigger].compiled;
     if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
-        !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
+        !due_next(job->triggers[next.trigger].compiled, key->due_ms, &next.due_ms))
         return INT64_MAX;
     int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
     // The next due time ends the wait only if it comes after this attempt became ready. For a catch-up run it
     // may have passed before that.
-    return next_ms > run->progress.ready_ms ? next_ms : INT64_MAX;
+    return next_ms > ready_ms ? next_ms : INT64_MAX;
+}
+
+int64_t condition_pause_ms(int64_t waited_ms)
+{
+    return MIN_OF(MAX_OF(waited_ms / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
 }
 
 static size_t count_held(const struct job *job)
@@ -67,8 +71,7 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
                              int64_t until_ms)
 {
     int64_t wall_ms = schedule->self->wall_ms;
-    int64_t pause_ms =
-        MIN_OF(MAX_OF((wall_ms - run->progress.ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
+    int64_t pause_ms = condition_pause_ms(wall_ms - run->progress.ready_ms);
     const struct jobs_pending pending =
         runs_hold(schedule->runs, job, run, ATTEMPT_HOLD_CONDITION, MIN_OF(wall_ms + pause_ms, until_ms));
     jobs_add_pending(job, &pending);
@@ -79,16 +82,26 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
     assert(job->row && owner_state_may_start(job));
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t limit_ms = run->progress.ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
-    int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);
-    if (wall_ms >= until_ms) {
+    int64_t until_ms =
+        MIN_OF(limit_ms, condition_replaced_ms(schedule, job, &run->key, run->progress.ready_ms) -
+                             CONDITION_POLL_MS_MIN);
+    const struct jobs_pending moving =
+        runs_hold(schedule->runs, job, run, ATTEMPT_HOLD_CONDITION,
+                  wall_ms + (run->progress.hold ? CONDITION_POLL_MS_MIN / 4 : 0));
+    const bool may_move = probe_on_refusal(schedule, job, &moving),
+               is_full = count_held(job) >= SCHEDULE_QUEUE_MAX + (may_move ? SPREAD_COUNT_MAX : 0U);
+    if (wall_ms >= until_ms && !may_move) {
         skip(schedule, job, run, reading, wall_ms < limit_ms ? REASON_CONST(SUPERSEDED) : "");
-    } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
+    } else if (is_full) {
         skip(schedule, job, run, reading, REASON_CONST(TOO_MANY_WAITING));
     } else {
-        if (!run->progress.hold)
+        if (!run->progress.hold && wall_ms < until_ms)
             event_log_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
                           round_to_seconds(until_ms - wall_ms), reading);
-        schedule_recheck(schedule, job, run, until_ms);
+        if (may_move)
+            jobs_add_pending(job, &moving);
+        else
+            schedule_recheck(schedule, job, run, until_ms);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/causes/upstream_proof.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/core/jobs/job/run_version.h"
@@ -73,6 +74,43 @@ void launch_resend(struct schedule *schedule, struct run *run)
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
+static struct frame_start describe_start(struct schedule *schedule, struct job *job,
+                                         const struct jobs_pending *pending, uint64_t generation)
+{
+    struct frame_start start = {.trigger = pending->key.trigger,
+                                .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
+                                .task = spread_task_of(&pending->key.target),
+                                .due_ms = pending->key.due_ms,
+                                .cause = (enum frame_cause)pending->cause,
+                                .cause_record = pending->key.cause,
+                                .attempt = (uint16_t)pending->attempt,
+                                .generation = generation,
+                                .may_decline = true};
+    (void)run_version_find(schedule->jobs, job, &pending->key, pending->attempt, &start.definition);
+    if (run_kind_of_key(&pending->key) == RUN_BACKFILL)
+        start.cause = FRAME_BACKFILL;
+    if (run_kind_of_key(&pending->key) == RUN_EVENT)
+        (void)cause_describe(schedule->sources, job, &pending->key, &start);
+    return start;
+}
+
+void launch_probe(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                  const struct ledger_claim *claim)
+{
+    struct frame frame = {.kind = FRAME_PROBE,
+                          .run = claim->run,
+                          .start = describe_start(schedule, job, pending, claim->executor_generation)};
+    frame.start.definition = claim->definition;
+    frame.start.waived_count = (uint8_t)claim->waived_count;
+    frame.start.sent_boottime_ns = schedule->self->boottime_ns;
+    frame.start.clock_offset_ms = job->spec.needs_clock ? 0 : schedule->self->clock.correction_ms;
+    launch_send_definition(schedule, job);
+    if (run_kind_of_key(&pending->key) == RUN_EVENT &&
+        cause_kind(schedule->sources, job, &pending->key) == FRAME_UPSTREAM)
+        (void)completions_prove(schedule->sources, job, &pending->key);
+    outbox_frame(&schedule->self->outbox, &frame);
+}
+
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     JOBS_WORK_ON(schedule->jobs, job);
@@ -89,23 +127,10 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->attempt = pending->attempt;
     run->progress = pending->progress;
     run->progress.ready_ms = condition_ready_ms(schedule, pending);
-    run->start = (struct frame_start){.trigger = pending->key.trigger,
-                                      .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
-                                      .task = spread_task_of(&pending->key.target),
-                                      .due_ms = pending->key.due_ms,
-                                      .cause = (enum frame_cause)pending->cause,
-                                      .cause_record = pending->key.cause,
-                                      .attempt = (uint16_t)pending->attempt,
-                                      .generation = generation,
-                                      .may_decline = true};
+    run->start = describe_start(schedule, job, pending, generation);
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
     const struct attempt *claimed = due ? attempts_find_attempt(due, &id) : NULL;
     run->start.waived_count = claimed ? claimed->waived_count : 0;
-    (void)run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
-    if (run_kind_of_key(&run->key) == RUN_BACKFILL)
-        run->start.cause = FRAME_BACKFILL;
-    if (run_kind_of_key(&run->key) == RUN_EVENT)
-        (void)cause_describe(schedule->sources, job, &run->key, &run->start);
     launch_send_definition(schedule, job);
     launch_resend(schedule, run);
     return run;

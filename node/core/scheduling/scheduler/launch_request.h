@@ -7,12 +7,16 @@
 
 struct job;
 struct jobs_pending;
+struct ledger_claim;
 struct run;
 struct schedule;
 
 // Creates a run for a claimed attempt and sends the runner a START frame for it. Returns the run, or NULL if
 // this node already has a run with that id.
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Sends FRAME_PROBE for an attempt that this node would run under `claim`.
+void launch_probe(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                  const struct ledger_claim *claim);
 // Sends START again, with the current contents of run->start.
 void launch_resend(struct schedule *schedule, struct run *run);
 // Sends the job's definition to the runner, unless one was sent before.

@@ -235,6 +235,8 @@ enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, stru
     } else if (placement_avoids(schedule->jobs, job, &pending->key, &node)) {
         (void)remote_dispatch_choose_executor(schedule, job, request, &node); // or else it stays here
     }
+    if (!probe_steer(schedule, job, pending, &node))
+        return REMOTE_DISPATCH_LATER;
     if (node_id_equal(&node, &schedule->self->id)) {
         placement_commit(schedule->jobs, job, &pending->key, &node);
         return REMOTE_DISPATCH_HERE;

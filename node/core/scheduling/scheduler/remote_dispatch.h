@@ -80,7 +80,8 @@ void remote_dispatch_deinit(struct remote_dispatch *remote);
 enum remote_dispatch_place {
     REMOTE_DISPATCH_HERE,
     REMOTE_DISPATCH_GONE,  // it was sent to another node, or has ended because no node is eligible
-    REMOTE_DISPATCH_LATER, // no node is eligible now, and no later due time would make up for the run
+    REMOTE_DISPATCH_LATER, // no node is eligible now, and no later due time would make up for the run; or see
+                           // condition_probe.h
 };
 // Chooses the node that executes an attempt that is ready to start.
 enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, struct job *job,
@@ -110,7 +111,7 @@ void remote_dispatch_cancel_superseded(struct schedule *schedule, struct job *jo
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
                               const struct message_dispatch *message);
 
-// Shared only by remote_dispatch.c and offload.c.
+// Shared only by remote_dispatch.c, offload.c and condition_probe.c.
 struct attempts_key remote_dispatch_key_of(const struct remote_dispatch_item *item);
 struct remote_dispatch_item *remote_dispatch_add_item(struct schedule *schedule,
                                                       enum remote_dispatch_state state,

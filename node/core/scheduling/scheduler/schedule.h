@@ -15,6 +15,7 @@
 
 #include "node/core/jobs/causes/backlog.h"
 #include "node/core/jobs/job/start_time_jitter.h"
+#include "node/core/scheduling/scheduler/condition_probe.h"
 #include "node/core/scheduling/scheduler/missing_accounts.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
 #include "node/core/scheduling/scheduler/poison_guard.h"
@@ -56,6 +57,7 @@ struct schedule {
     struct permits *permits;
     struct voter *voter;
     struct missing_accounts missing_accounts;
+    struct probe_requests probes;
     struct orphans orphans;
     struct dispatch dispatch;
     struct remote_dispatch remote;

@@ -1,0 +1,251 @@
+#include "node/core/scheduling/scheduler/condition_probe.h"
+
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/runner_feed.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/links.h"
+#include "node/core/jobs/job/executor_placement.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/scheduling/scheduler/condition_wait.h"
+#include "node/core/scheduling/scheduler/launch_request.h"
+#include "node/core/scheduling/scheduler/queue_admission.h"
+#include "node/core/scheduling/scheduler/schedule.h"
+#include "proto/base/sorted_array.h"
+#include "proto/local/runner_frame.h"
+#include "proto/peer/message.h"
+#include "proto/record/definition.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define MODULE condition_probe
+
+enum {
+    ANSWER_MS = 12 * 1000, // after this, silence means no; a condition command may take 10 s
+    SEARCH_MS = 15 * 1000, // for a job without a wait limit
+    MARGIN_MS = 1500,      // before the wait ends, for the best node to record the skip
+    FRESH_MS = 5000,       // for which a yes counts
+    RESEND_MS = 500,
+    POLL_MS = 50,
+};
+
+// --- on the owner ---
+
+struct job_probes {
+    size_t count;
+    struct probe {
+        struct node_id node;
+        enum { PROBE_ASKED, PROBE_HOLDS, PROBE_FAILS } state;
+        int64_t at_ms, sent_ms; // Unix times of that state, and of the last request
+    } items[];
+};
+
+static struct probe *find_probe(const struct job *job, const struct node_id *node)
+{
+    return job->probes ? FIND_BY(job->probes->items, job->probes->count, node, node) : NULL;
+}
+
+static struct probe *put_probe(struct job *job, struct probe probe)
+{
+    struct probe *found = find_probe(job, &probe.node);
+    if (!found) {
+        const size_t count = job->probes ? job->probes->count : 0;
+        struct job_probes *probes = base_alloc(1, sizeof *probes + (count + 1) * sizeof probe);
+        if (count)
+            memcpy(probes->items, job->probes->items, count * sizeof probe);
+        free(job->probes);
+        OWN(job, probes) = probes;
+        probes->count = count + 1;
+        found = &probes->items[count];
+    }
+    *found = probe;
+    return found;
+}
+
+static void end_round(struct job *job)
+{
+    free(job->probes);
+    OWN(job, probes) = NULL;
+}
+
+static int64_t ready_ms_of(const struct jobs_pending *pending)
+{
+    return pending->progress.hold ? pending->progress.ready_ms : pending->start_ms;
+}
+
+// Returns true if the attempt has conditions, may move, and has the time to.
+static bool may_search(const struct schedule *schedule, const struct job *job,
+                       const struct jobs_pending *pending)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    if (!definition->when.count || job->ownership.role != OWNER_STATE_OWNER || job->spec.is_per_node ||
+        job->spec.is_service || job->spec.fanout_kind == SPREAD_TASKS)
+        return false;
+    const int64_t ready_ms = ready_ms_of(pending), limit_ms = admission_wait_ms(definition);
+    const int64_t span_ms = MIN_OF(limit_ms ? limit_ms : SEARCH_MS,
+                                   condition_replaced_ms(schedule, job, &pending->key, ready_ms) - ready_ms);
+    return schedule->self->wall_ms < ready_ms + MAX_OF(span_ms - MARGIN_MS, span_ms / 2);
+}
+
+// An answer from before the attempt was ready says nothing about it.
+static bool has_failed(const struct schedule *schedule, const struct probe *probe,
+                       const struct jobs_pending *pending)
+{
+    if (!probe || probe->at_ms < ready_ms_of(pending))
+        return false;
+    return probe->state == PROBE_FAILS ||
+           (probe->state == PROBE_ASKED && schedule->self->wall_ms - probe->at_ms >= ANSWER_MS);
+}
+
+// Finds the best node other than `except` that has not said no in this round.
+static bool find_next(struct schedule *schedule, const struct job *job, const struct jobs_pending *pending,
+                      struct node_id except, struct node_id *ret_node)
+{
+    const size_t probe_count = job->probes ? job->probes->count : 0;
+    AUTO_FREE struct node_id *failed = base_alloc(probe_count + 1, sizeof *failed);
+    struct placement_request request = {.key = &pending->key,
+                                        .excluded = failed,
+                                        .unreachable = schedule->remote.unreachable,
+                                        .unreachable_count = schedule->remote.unreachable_count};
+    failed[request.excluded_count++] = except;
+    for (size_t i = 0; i < probe_count; i++)
+        if (has_failed(schedule, &job->probes->items[i], pending))
+            failed[request.excluded_count++] = job->probes->items[i].node;
+    return placement_choose(schedule->jobs, job, &request, ret_node);
+}
+
+// Returns true if the node has just said yes. Otherwise asks it.
+static bool ask(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                const struct node_id *node)
+{
+    const int64_t wall_ms = schedule->self->wall_ms;
+    struct probe *probe = find_probe(job, node);
+    if (!probe || probe->at_ms < ready_ms_of(pending) ||
+        (probe->state == PROBE_HOLDS && llabs(wall_ms - probe->at_ms) > FRESH_MS))
+        probe = put_probe(job,
+                          (struct probe){*node, PROBE_ASKED, .at_ms = MAX_OF(wall_ms, ready_ms_of(pending))});
+    if (probe->state == PROBE_ASKED && llabs(wall_ms - probe->sent_ms) >= RESEND_MS) {
+        struct remote_dispatch_item item = {.claim = remote_dispatch_new_claim(schedule, job, pending, node)};
+        probe->sent_ms = wall_ms;
+        remote_dispatch_send_message(schedule, job, &item, MESSAGE_DISPATCH_PROBE);
+    }
+    return probe->state == PROBE_HOLDS;
+}
+
+// Handles a round in which all nodes have said no, with the same results as probe_steer().
+static bool await_next_round(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                             struct node_id *node)
+{
+    const struct self *self = schedule->self;
+    if (pending->progress.hold && jobs_runs_on(schedule->jobs, job, &self->id)) {
+        *node = self->id; // condition_hold() goes on
+        return true;
+    }
+    if (self->wall_ms >=
+        find_probe(job, node)->at_ms + condition_pause_ms(self->wall_ms - ready_ms_of(pending)))
+        end_round(job);
+    return !jobs_definition(schedule->jobs, job)->wait_limit_ms;
+}
+
+bool probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                 struct node_id *node)
+{
+    struct node_id other;
+    if (!may_search(schedule, job, pending))
+        return true;
+    if (has_failed(schedule, find_probe(job, node), pending)) {
+        if (!find_next(schedule, job, pending, *node, node))
+            return await_next_round(schedule, job, pending, node);
+    } else if (fleet_lacks_feature(schedule->fleet, node, FEATURES_PROBES) ||
+               !(job->probes || find_next(schedule, job, pending, *node, &other))) {
+        return true; // it cannot be asked, or is the only one
+    }
+    return node_id_equal(node, &schedule->self->id) || ask(schedule, job, pending, node);
+}
+
+bool probe_on_refusal(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    const struct self *self = schedule->self;
+    struct node_id other;
+    if (!may_search(schedule, job, pending))
+        return false;
+    put_probe(job, (struct probe){self->id, PROBE_FAILS, .at_ms = self->wall_ms});
+    if (find_next(schedule, job, pending, self->id, &other))
+        return true;
+    if (jobs_definition(schedule->jobs, job)->wait_limit_ms)
+        end_round(job);
+    return false;
+}
+
+void probe_on_answer(struct schedule *schedule, struct job *job, const struct message_dispatch *answer)
+{
+    struct probe *probe = find_probe(job, &answer->claim.executor);
+    if (!probe || probe->state != PROBE_ASKED)
+        return;
+    probe->state = answer->kind == MESSAGE_DISPATCH_HOLDS ? PROBE_HOLDS : PROBE_FAILS;
+    probe->at_ms = MAX_OF(probe->at_ms, schedule->self->wall_ms);
+    for (size_t i = 0; i < job->pending.count; i++)
+        job->pending.items[i].parked_until_ms = 0;
+    schedule_job(schedule, job);
+}
+
+// --- on the node that is asked ---
+
+struct probe_request {
+    struct message_dispatch message;
+    uint64_t until_ms; // monotonic
+};
+
+// The runner is silent until it knows. Each question counts towards the pace of the job's key.
+static void ask_runner(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
+{
+    struct self *self = schedule->self;
+    const struct jobs_pending pending = {.key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms),
+                                         .attempt = claim->attempt,
+                                         .cause = FRAME_QUEUED};
+    if (runner_feed_charge(self, &job->spec.definition_id))
+        launch_probe(schedule, job, &pending, claim);
+}
+
+static void poll_runner(void *context, struct timeout *timer)
+{
+    struct schedule *schedule = context;
+    struct probe_requests *requests = &schedule->probes;
+    for (size_t i = requests->count; i-- > 0;) {
+        const struct ledger_claim *claim = &requests->items[i].message.claim;
+        struct job *job =
+            jobs_find_incarnation(schedule->jobs, claim->occurrence.job, claim->occurrence.incarnation);
+        if (job && schedule_can_run(schedule, job) && schedule->self->now_ms < requests->items[i].until_ms)
+            ask_runner(schedule, job, claim);
+        else
+            SORTED_REMOVE(requests->items, requests->count, i);
+    }
+    if (requests->count)
+        timer_start(&schedule->self->timers, timer, schedule->self->now_ms + POLL_MS + requests->count,
+                    poll_runner, schedule);
+}
+
+void probe_on_request(struct schedule *schedule, const struct message_dispatch *request)
+{
+    struct probe_requests *requests = &schedule->probes;
+    struct self *self = schedule->self;
+    for (size_t i = 0; i < requests->count; i++)
+        if (strcmp(requests->items[i].message.claim.occurrence.job, request->claim.occurrence.job) == 0)
+            return;
+    *APPEND(requests->items, requests->count, requests->capacity) =
+        (struct probe_request){*request, self->now_ms + ANSWER_MS};
+    if (requests->count == 1)
+        timer_start(&self->timers, &requests->timer, self->now_ms, poll_runner, schedule);
+}
+
+void probe_on_frame(struct schedule *schedule, const struct frame *frame)
+{
+    struct probe_requests *requests = &schedule->probes;
+    struct probe_request *request = FIND_BY(requests->items, requests->count, message.claim.run, &frame->run);
+    if (!request)
+        return;
+    request->message.kind = frame->ok ? MESSAGE_DISPATCH_HOLDS : MESSAGE_DISPATCH_FAILS;
+    LINKS_SEND(schedule->net, &request->message.claim.epoch.node, MESSAGE_DISPATCH, message_dispatch_encode,
+               &request->message);
+    SORTED_REMOVE(requests->items, requests->count, (size_t)(request - requests->items));
+}
