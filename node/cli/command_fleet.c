@@ -44,6 +44,10 @@ static const struct command_option AGENT[] = {
      .help =
          "lan, wan or metered: a slower profile saves traffic, but a failure of this node is noticed later",
      .default_text = "lan"},
+    {"when", "K=V",
+     .help = "take work only while this condition holds, as for `add --when`; otherwise act as after `drain "
+             "--hand-back`",
+     .is_repeatable = true},
     {"metered", "IFACE",
      .help = "treat this network interface as metered, so that jobs with --when unmetered=yes wait; to "
              "reduce the agent's own traffic, use --profile",
@@ -135,6 +139,9 @@ static const struct command_option SERVICE[] = {
 
 static const struct command_option DRAIN[] = {
     {"undo", NULL, .help = "let the node accept work again"},
+    {"hand-back", NULL,
+     .help = "also stop the batch tasks and shards that run here; other nodes start them again, at no cost "
+             "in attempts. Only on the node itself"},
     {"now", NULL,
      .help = "return immediately instead of waiting until the node has handed over its jobs and finished its "
              "runs"},

@@ -37,6 +37,7 @@
 #include "node/core/routing/handlers/stored_state.h"
 #include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/files_wait.h"
+#include "node/core/scheduling/scheduler/hand_back.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
 #include "node/core/scheduling/scheduler/run_events.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
@@ -211,6 +212,7 @@ static void on_heartbeat(struct core *core, const struct frame *frame)
         prepare_stop(core);
     core->self.is_stopping = frame->heartbeat.is_stopping;
     reason_copy(core->self.policy_problem.packed, sizeof core->self.policy_problem.packed, frame->reason);
+    hand_back_review(&core->schedule, frame->data);
     become_ready(core);
     hand_over_if_slow(core);
 }

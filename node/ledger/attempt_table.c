@@ -245,7 +245,7 @@ static enum attempts_loss loss_of(const struct ledger_result *result)
     const bool was_running = result->status == LEDGER_LOST && result->started_ms;
     const enum reason_code code = was_running ? reason_code(result->reason) : REASON_NONE;
     return code == REASON_MACHINE_RESTARTED || code == REASON_AGENT_DIED ? ATTEMPTS_LOSS_DIED
-           : code == REASON_AGENT_STOPPED                                ? ATTEMPTS_LOSS_STOPPED
+           : code == REASON_AGENT_STOPPED || code == REASON_HANDED_BACK  ? ATTEMPTS_LOSS_STOPPED
                                                                          : ATTEMPTS_LOSS_NONE;
 }
 

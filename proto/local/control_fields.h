@@ -154,6 +154,7 @@
     FIELD(17, U32, queued, "queued") \
     FIELD(18, BOOL, accepts_work, "accepts_work") \
     FIELD(19, BOOL, drained, "drained") \
+    FIELD(1600, REASON, aside, "stepped_aside") /* why, or empty */ \
     FIELD(86, TEXTS, drained_nodes, "drained_nodes", drained_count, CONTROL_NAME_COUNT_MAX, \
           LIMIT_NAME_SIZE_MAX) /* the first names, if there are more */ \
     FIELD(36, BOOL, isolated, "isolated") /* no other node responds to this one */ \

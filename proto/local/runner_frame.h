@@ -105,6 +105,9 @@ enum frame_kind {
     // Like START, but only asks whether the conditions hold. Once that is known, the reply has `run` and
     // `ok`.
     FRAME_PROBE,
+    // Stops the task `run` as `lost`, because the node has stepped aside. The `data` of the runner's
+    // HEARTBEAT is the packed reason for that, or empty.
+    FRAME_HAND_BACK,
     FRAME_KIND_COUNT,
 };
 

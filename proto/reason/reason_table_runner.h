@@ -389,6 +389,9 @@
     ROW(SERVICE_CRASH_LOOP, OTHER, \
         "crash loop: the command keeps ending within {stable:duration} of its start|; see `katydid logs {job:job}`") \
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
+    ROW(HANDED_BACK, OTHER, "handed back, because its node has stepped aside") \
+    ROW(STEPPED_ASIDE, OTHER, "stepped aside: {cause:reason}") \
+    ROW(ASIDE_BY_OWNER, OTHER, "its owner has taken the machine back, until `katydid drain --undo` is run there") \
     ROW(AGENT_DIED, OTHER, "the agent died during the run") \
     ROW(MACHINE_RESTARTED, OTHER, "the machine was restarted during the run") \
     ROW(SET_ID_IGNORED, OTHER, \

@@ -5,7 +5,7 @@
 //       control 0600  control socket, owned by the runner; with --group, 0660 and that group
 //       pin     0640  a copy of runner/pin for that group, and for the user in runner/guest, who owns both
 //       waiting 0644  why the machine has not joined yet (cli/commands/fleet/enrolment.h)
-//       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
+//       runner/ 0700  runner only: pin authority node floors journal aside leaving left restart key ballast
 //                     guest enrolment watch-* *.spare
 //       bin/    0755  the programs of `katydid upgrade` (os/agent_program.h)
 //       scripts/ 0711 the scripts of runs in progress (exec/script_file.h)
@@ -71,6 +71,9 @@ int agent_dir_request_leave(const char *path) WARN_UNUSED;
 // Removes the marker runner/leaving after an attempt to leave the fleet has failed.
 void agent_dir_cancel_leave(const char *path);
 bool agent_dir_is_leaving(const struct agent_dir *dir);
+// Creates or removes the marker runner/aside of `katydid drain --hand-back`. Returns 0 or -errno.
+int agent_dir_set_aside(const char *path, bool is_aside);
+bool agent_dir_is_aside(const struct agent_dir *dir);
 // Creates the marker runner/left, which stops a node that has left its fleet from starting again. Returns 0
 // or -errno.
 int agent_dir_mark_left(const struct agent_dir *dir) WARN_UNUSED;

@@ -1,4 +1,5 @@
-// leave_markers.c - the marker files that say that this node is leaving the fleet, or has left.
+// leave_markers.c - the marker files that say that this node has stepped aside, is leaving the fleet, or has
+// left.
 #include "node/runner/disk/agent_dir.h"
 
 #include <dirent.h>
@@ -18,6 +19,7 @@
 
 #include "node/os/file.h"
 
+static const char ASIDE_FILE[] = "aside";
 static const char LEFT_FILE[] = "left";
 static const char LEAVING_FILE[] = "leaving";
 
@@ -30,24 +32,37 @@ static int create_marker(int directory, const char *name)
     return 0;
 }
 
-static char *leaving_path(const char *path)
+static char *marker_path(const char *path, const char *name)
 {
     char *text = NULL;
-    if (asprintf(&text, "%s/runner/%s", path, LEAVING_FILE) < 0)
+    if (asprintf(&text, "%s/runner/%s", path, name) < 0)
         abort();
     return text;
 }
 
 int agent_dir_request_leave(const char *path)
 {
-    AUTO_FREE char *text = leaving_path(path);
+    AUTO_FREE char *text = marker_path(path, LEAVING_FILE);
     return create_marker(AT_FDCWD, text);
 }
 
 void agent_dir_cancel_leave(const char *path)
 {
-    AUTO_FREE char *text = leaving_path(path);
+    AUTO_FREE char *text = marker_path(path, LEAVING_FILE);
     unlink(text);
+}
+
+int agent_dir_set_aside(const char *path, bool is_aside)
+{
+    AUTO_FREE char *text = marker_path(path, ASIDE_FILE);
+    if (is_aside)
+        return create_marker(AT_FDCWD, text);
+    return unlink(text) == 0 || errno == ENOENT ? 0 : -errno;
+}
+
+bool agent_dir_is_aside(const struct agent_dir *dir)
+{
+    return file_exists(dir->runner, ASIDE_FILE);
 }
 
 bool agent_dir_is_leaving(const struct agent_dir *dir)

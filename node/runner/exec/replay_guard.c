@@ -253,6 +253,13 @@ uint16_t replay_guard_count_own(const struct replay_guard *guard, const struct r
     return entry ? entry->own_count : 0;
 }
 
+void replay_guard_uncount_own(struct replay_guard *guard, const struct replay_guard_key *key)
+{
+    struct replay_guard_entry *entry = find(guard, key);
+    if (entry && entry->own_count)
+        entry->own_count--;
+}
+
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms)
 {

@@ -108,6 +108,7 @@ uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct rep
 // Counts the starts of the occurrence by this runner, not an earlier one. The tasks of a run request count
 // together.
 uint16_t replay_guard_count_own(const struct replay_guard *guard, const struct replay_guard_key *key);
+void replay_guard_uncount_own(struct replay_guard *guard, const struct replay_guard_key *key); // one start
 // Returns true if the occurrence was started too early: its recorded start time, corrected by the clock
 // offset `offset_ms`, is more than REPLAY_GUARD_EARLY_MS before the due time. The clock was wrong at that
 // start, so the occurrence must still run at its real due time.

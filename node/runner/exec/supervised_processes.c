@@ -269,7 +269,7 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
     if (frame->result.status == LEDGER_TIMEOUT)
         reason = reason_make(run->state == PROCESSES_KILLED ? REASON_TIME_LIMIT_KILLED : REASON_TIME_LIMIT);
     else if (frame->result.status == LEDGER_LOST)
-        reason = reason_make(REASON_AGENT_STOPPED);
+        reason = reason_make(run->is_handed_back ? REASON_HANDED_BACK : REASON_AGENT_STOPPED);
     else if (frame->result.status == LEDGER_FAILED && has_failed_check(run))
         reason = run->child->report.diagnosis.reason;
     else if (frame->result.status == LEDGER_FAILED && frame->result.signal)

@@ -31,6 +31,7 @@
 
 #include "node/runner/exec/children.h"
 #include "node/runner/exec/files_helper.h"
+#include "node/runner/exec/replay_guard.h"
 #include "node/runner/exec/run_limits.h"
 #include "node/runner/masking/masker.h"
 #include "proto/base/number_list.h"
@@ -103,6 +104,8 @@ struct processes_run {
     bool keeps_background;    // the job has `background: keep`
     bool has_check;           // the job has one, and the run is not a service past its trial
     enum processes_kind kind;
+    bool is_handed_back;
+    struct replay_guard_key replay_key; // zero unless the run has begun while the node was not aside
     struct files_supply supply;
     struct processes_files files;
     // Private to supervised_processes.c and processes_signals.c:

@@ -567,7 +567,8 @@ static void tick(struct runner *runner)
 static uint64_t beat_deadline_ms(const struct runner *runner)
 {
     const bool is_idle = runner->child.state == CHILD_UP && runner->child.is_idle &&
-                         !runner->processes.count && streams_are_idle(&runner->streams) &&
+                         !runner->processes.count && !runner->options->when_count &&
+                         streams_are_idle(&runner->streams) &&
                          runner->beat_at_ms > runner->active_ms + RUNNER_ACTIVE_MS;
     return runner->beat_at_ms + (is_idle ? FRAME_IDLE_BEAT_MS : 0);
 }

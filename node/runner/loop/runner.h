@@ -17,6 +17,7 @@
 
 #include "node/runner/conditions/sensors.h"
 #include "node/runner/dns/resolver.h"
+#include "proto/record/conditions_format.h"
 
 enum {
     RUNNER_GRACE_MS_MAX = 30 * 60000, // during a stop, so that no job can prevent a reboot
@@ -33,6 +34,8 @@ struct runner_options {
     bool has_group; // members of `group` may connect to the control socket (node/io/control_server.h)
     gid_t group;
     struct sensors_machine machine;
+    struct conditions_item when[CONDITIONS_COUNT_MAX]; // unless all hold, the node steps aside
+    size_t when_count;
     const char *build;            // program version, sent in HELLO
     size_t store_version;         // schema version of the database, for hot upgrades
     const char *const *arguments; // passed unchanged to the network process

@@ -138,6 +138,13 @@ static void on_probe(struct runner *runner, const struct frame *frame)
     gate_probe(gate_of(runner), frame);
 }
 
+static void on_hand_back(struct runner *runner, const struct frame *frame)
+{
+    struct processes_run *run = processes_find(&runner->processes, &frame->run);
+    if (run)
+        runner_hand_back(runner, run);
+}
+
 static void on_payload(struct runner *runner, const struct frame *frame)
 {
     proofs_add_payload(&runner->verified.proofs, frame);
@@ -269,6 +276,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_START] = on_start,
     [FRAME_PREPARE] = on_prepare,
     [FRAME_PROBE] = on_probe,
+    [FRAME_HAND_BACK] = on_hand_back,
     [FRAME_SENSORS] = on_sensors,
     [FRAME_VOTES] = on_votes,
     [FRAME_PAYLOAD] = on_payload,

@@ -12,9 +12,11 @@ enum { OTHER_FILE_COUNT = 128 }; // number of descriptors set aside for everythi
 
 void runner_heartbeat(struct runner *runner)
 {
+    runner_review_aside(runner, clock_now_ms());
     struct frame frame = {.kind = FRAME_HEARTBEAT,
                           .heartbeat.accepts_starts = runner->refusal[0] == '\0',
-                          .heartbeat.is_stopping = runner->is_stopping};
+                          .heartbeat.is_stopping = runner->is_stopping,
+                          .data = bytes_of_text(runner->aside.packed)};
     for (size_t i = 0; i < COUNT_OF(runner->policies) && !frame.reason[0]; i++)
         reason_copy(frame.reason, sizeof frame.reason, policy_check(&runner->policies[i]));
     for (size_t is_loopback = 0; is_loopback < 2; is_loopback++)

@@ -70,6 +70,8 @@ struct runner {
     struct watchers watchers;
     struct streams streams;
     struct sensor_cache *sensors; // owned; NULL until a job needs a sensor
+    struct reason aside;          // why the node has stepped aside, or empty
+    uint64_t aside_check_ms;      // monotonic time from which its conditions are evaluated again
     struct condition_commands conditions;
     struct preflight preflight;
     struct staged_files staged;
@@ -155,6 +157,10 @@ int start_check_conditions(void *context, struct check *check) WARN_UNUSED; // `
 // Returns 0 if the sensor conditions allow a download, or else a FRAME_RULE with its reason in `check`.
 // Pauses the definition's downloads if one is false.
 uint8_t start_check_download(struct runner *runner, struct check *check);
+
+// step_aside.c
+void runner_review_aside(struct runner *runner, uint64_t now_ms); // updates `aside`
+void runner_hand_back(struct runner *runner, struct processes_run *run);
 // Runner rule 8: records the start in the journal, then spawns its command (start.c).
 int start_run(void *context, struct check *check) WARN_UNUSED;
 

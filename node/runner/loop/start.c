@@ -288,6 +288,8 @@ int start_run(void *context, struct check *check)
 {
     struct runner *runner = context;
     struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
+    if (!runner->aside.packed[0])
+        run.replay_key = check->key;
     struct journal_leftover entry = {.frame = run.frame};
     memcpy(entry.boot, runner->boot, sizeof entry.boot);
     int r = journal_start(&runner->journal, &entry, &check->key);

@@ -24,6 +24,7 @@
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/exec/gpu_assignment.h"
 #include "node/runner/loop/runner.h"
+#include "proto/base/text.h"
 
 enum { NUMBER_SIZE = 24, KEEP_RUNS_MAX = 100000, KEEP_MS_MIN = 3600 * 1000 };
 
@@ -212,6 +213,25 @@ static int read_metered(const struct command_line *line, struct sensors_machine 
     return COMMAND_DONE;
 }
 
+static int read_conditions(const struct command_line *line, struct runner_options *options)
+{
+    for (const char *text; (text = command_line_find_nth(line, "when", options->when_count));) {
+        enum conditions_kind kind = CONDITIONS_MAINS;
+        while (kind <= CONDITIONS_COMMAND &&
+               !text_starts_with(text, print_format("%s=", conditions_keys[kind - 1]).text))
+            kind++;
+        if (kind > CONDITIONS_COMMAND || FIND_BY(options->when, options->when_count, kind, &kind))
+            return print_usage("--when %.80s: expected each condition once, like mains=yes or command=LINE; "
+                               "`katydid help add` lists them",
+                               text);
+        const char *problem =
+            conditions_parse(kind, strchr(text, '=') + 1, &options->when[options->when_count++]);
+        if (problem)
+            return print_usage("--when %.80s: %s", text, problem);
+    }
+    return COMMAND_DONE;
+}
+
 static int read_group(const struct command_line *line, struct runner_options *options)
 {
     const char *name = command_line_find(line, "group");
@@ -238,6 +258,7 @@ static int read_options(const struct command_line *line, struct args *args, stru
     RETURN_IF_ERROR(read_addresses(line, "advertise", addresses->advertise, &addresses->advertise_count));
     RETURN_IF_ERROR(read_addresses(line, "seed", addresses->seeds, &addresses->seed_count));
     RETURN_IF_ERROR(read_metered(line, &options->machine));
+    RETURN_IF_ERROR(read_conditions(line, options));
     RETURN_IF_ERROR(read_group(line, options));
     if (options->has_group || options->guest)
         add_option(args, "--guests", "yes");

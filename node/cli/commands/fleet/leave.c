@@ -143,8 +143,19 @@ int commands_drain(const struct command_line *line)
     char own_name[NAME_SIZE];
     RETURN_IF_ERROR(find_own_name(&client, own_name));
     const char *name = command_line_argument(line, 0);
-    if (name && (strcmp(name, own_name) != 0 || !is_local_owner(line, &client)))
+    const bool is_local = (!name || strcmp(name, own_name) == 0) && is_local_owner(line, &client),
+               hands_back = command_line_has(line, "hand-back");
+    if (hands_back && (command_line_has(line, "undo") || command_line_has(line, "now")))
+        return print_usage("--hand-back cannot be combined with --undo or --now");
+    if (hands_back && !is_local)
+        return print_failure("--hand-back works only on the node itself, as root or the agent's user");
+    if (name && !is_local)
         return drain_signed(line, name);
+    const int error = is_local && (hands_back || command_line_has(line, "undo"))
+                          ? agent_dir_set_aside(client.directory, hands_back)
+                          : 0;
+    if (error)
+        return print_failure("cannot write to %s/runner: %s", client.directory, strerror(-error));
     struct control_request request = {.kind = CONTROL_DRAIN,
                                       .run = getenv("KATYDID_RUN"),
                                       .undo = command_line_has(line, "undo"),

@@ -90,6 +90,10 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
 
 static void print_drained(const struct control_status *status)
 {
+    if (status->aside[0])
+        wrap_field("stepped aside: ", "%s", reason_text(status->aside).text);
+    if (status->aside[0] && status->drained_count == 1)
+        return;
     AUTO_FREE char *names = print_commas(status->drained_nodes, status->drained_count);
     if (names[0])
         wrap_field("drained: ", "%s; to undo: katydid drain %s --undo", names,

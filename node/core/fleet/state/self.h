@@ -56,7 +56,9 @@ struct self {
     char version[NAME_SIZE];
     struct features features;
     enum profile profile;
-    bool drained;
+    bool drained;              // by one of the next two
+    bool is_drain_ordered;     // by `katydid drain`
+    struct reason aside;       // why the node has stepped aside (scheduler/hand_back.h), or empty
     uint64_t drain_request;    // the last one applied (NODE_RECORD_DRAIN_SHIFT)
     bool is_expelled;          // this node has learned that it was expelled
     uint16_t slots;            // number of processes that the runner can run at once; may be 0

@@ -34,7 +34,8 @@ static void set_drained(struct api *api, bool drained)
 {
     const uint8_t one = 1;
     outbox_write_meta(&api->self->outbox, "drained", bytes_of(&one, drained ? 1 : 0));
-    api->self->drained = drained;
+    api->self->is_drain_ordered = drained;
+    api->self->drained = drained || api->self->aside.packed[0];
     event_log_add(api->self, NULL, NULL, drained ? REASON_LOG_DRAINED : REASON_LOG_UNDRAINED);
     fleet_renew(api->fleet);
     fleet_dirty(api->fleet);
@@ -80,6 +81,12 @@ static bool has_other_runs(const struct api *api)
 void api_drain(struct api *api, uint64_t client, const struct control_request *request)
 {
     set_drained(api, !request->undo);
+    const char *aside = api->self->aside.packed;
+    if (request->undo && aside[0] && reason_code(aside) != REASON_ASIDE_BY_OWNER) {
+        answer_last(api->answers, client, 0, "%s",
+                    "accepts work again once the conditions of `agent --when` hold");
+        return;
+    }
     if (request->undo || request->now) {
         answer_last(api->answers, client, 0, "%s",
                     request->undo ? "no longer drained; accepts work again"
@@ -153,7 +160,7 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
         return;
     if (runs_service(
             api)) { // it must end first, or the fleet would start a second copy during its grace period
-        if (!api->self->drained)
+        if (!api->self->is_drain_ordered)
             set_drained(api, true);
         return;
     }

@@ -135,6 +135,7 @@ static void reply_status(struct api *api, struct answer *answer)
         .authority_head = head.id.hash,
         .accepts_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
+        .aside = api->self->aside.packed,
         .drained_nodes = drained,
         .drained_count = list_drained(api, drained),
         .isolated = gossip_is_isolated(api->fleet->gossip),

@@ -50,7 +50,7 @@ static void load_meta(struct core *core, const char *key, struct bytes value)
     else if (strcmp(key, "unchained") == 0)
         core->sources.completions.unchained_ms = decimal_of(value);
     else if (strcmp(key, "drained") == 0)
-        core->self.drained = value.size > 0;
+        core->self.drained |= core->self.is_drain_ordered = value.size > 0;
     else if (strcmp(key, INQUIRY_UNCONFIRMED_META) == 0)
         core->self.inquiries.unconfirmed.stamp = reader_u64(&(struct reader){.rest = value});
     else if (strcmp(key, DATA_PROBLEM_EXPIRY_META) == 0)

@@ -160,8 +160,8 @@ void starts_waive(const struct schedule *schedule, const struct job *job, struct
         return;
     const bool may_stop = jobs_definition(schedule->jobs, job)->on_lost == DEFINITION_ON_LOST_RERUN &&
                           (job->spec.fanout_kind == SPREAD_TASKS || result->waived_count < STOP_COUNT_MAX);
-    result->waived_count +=
-        !result->started_ms || (may_stop && reason_code(result->reason) == REASON_AGENT_STOPPED);
+    result->waived_count += !result->started_ms || reason_code(result->reason) == REASON_HANDED_BACK ||
+                            (may_stop && reason_code(result->reason) == REASON_AGENT_STOPPED);
 }
 
 // --- waiting for the executor's word ---

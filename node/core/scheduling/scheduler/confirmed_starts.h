@@ -33,8 +33,8 @@ void starts_on_confirmed(const struct schedule *schedule, struct job *job,
 // Returns the `waived_count` for a claim of attempt `number`. `due` may be NULL.
 uint32_t starts_waived_before(const struct schedule *schedule, const struct job *job,
                               const struct attempts_row *due, uint32_t number);
-// Adds one to the `waived_count` of this node's result if the attempt was lost unstarted, or to an orderly
-// stop.
+// Adds one to the `waived_count` of this node's result if the attempt was handed back, or lost unstarted or
+// to an orderly stop.
 void starts_waive(const struct schedule *schedule, const struct job *job, struct ledger_result *result);
 
 // Returns true if the open attempt of a lost executor should stay open until that node returns.
