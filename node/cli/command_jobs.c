@@ -164,6 +164,7 @@ static const struct command_option EXEC[] = {
     {"not-node", "PATTERN", .help = "leave out the nodes whose name matches", .is_repeatable = true},
     {"where", "K=V", .help = "run only on nodes that have this label; K!=V leaves those out",
      .is_repeatable = true},
+    {"any", NULL, .help = "run once, on any matching node that has a free slot, like a local command"},
     {"dry-run", NULL, .help = "check the command and list its nodes, but run nothing"},
     {"no-stdin", NULL, .help = "do not read standard input", .letter = 'n'},
     {"stdin", "TEXT|-",
@@ -202,7 +203,7 @@ static const struct command_option *cp_option(size_t index)
     static struct job_keys_subset subset = {
         .names = "user,workers,rolling,canary,rolling-wait,max-failures,priority,exclude"};
     for (size_t i = 0; i < COUNT_OF(EXEC); i++)
-        if (!name_is_listed(EXEC[i].name, "stdin,no-stdin,dry-run") && !index--)
+        if (!name_is_listed(EXEC[i].name, "stdin,no-stdin,dry-run,any") && !index--)
             return &EXEC[i];
     return job_keys_subset_option(&subset, index);
 }

@@ -62,7 +62,9 @@ static int read_definition(const struct command_line *line, struct arena *arena,
         definition->time_limit_ms = LIMIT_MS_DEFAULT;
     if (!definition->wait_limit_ms)
         definition->wait_limit_ms = LIMIT_MS_DEFAULT;
-    if (!definition->fanout.kind)
+    if (command_line_has(line, "any") && definition->fanout.kind)
+        return print_usage("--any runs the command once, so it cannot be rolled out in stages");
+    if (!definition->fanout.kind && !command_line_has(line, "any"))
         definition->spread = DEFINITION_SPREAD_ALL;
     definition->on_lost = DEFINITION_ON_LOST_REPORT; // or `exec -- reboot` would run again after the boot
     return COMMAND_DONE;
@@ -100,6 +102,9 @@ static int request_run(struct session *session, const struct exec_report *report
                              nodes->items[0].name,
                              nodes->count > 1 ? " and all other matching nodes are" : " is");
     const size_t named_count = nodes->is_listed || (count < nodes->count && count <= count_max) ? count : 0;
+    if (nodes->is_any && named_count > count_max)
+        return print_failure("--any can choose among at most %zu nodes by pattern; select them with --where",
+                             count_max);
     for (size_t i = 0; named_count && i < nodes->count; i++)
         nodes->items[i].is_left_out = nodes->items[i].is_offline && !report->awaits_offline;
     for (size_t at = 0; !at || at < named_count; at += count_max) {
@@ -109,6 +114,8 @@ static int request_run(struct session *session, const struct exec_report *report
         *APPEND(nodes->requests, nodes->request_count, nodes->request_capacity) =
             transient_run_request(session, nodes->job, request, within_ms);
     }
+    if (nodes->is_any)
+        exec_nodes_keep_one(nodes);
     if (nodes->request_count > 1)
         print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
                      count, nodes->request_count, name_short_job(nodes->job));
@@ -211,7 +218,8 @@ static int follow(struct session *session, struct exec_report *report, struct at
     for (bool is_noticed = false; !nodes->has_ended;) {
         const uint64_t waited_ms = clock_now_ms() - nodes->began_ms;
         const uint64_t wait_ms = MIN_OF(PROGRESS_MS_MIN + waited_ms / 16, (uint64_t)PROGRESS_MS_MAX);
-        if (waited_ms >= SLOW_MS && !is_noticed && !(nodes->style == EXEC_PLAIN && nodes->items->offset))
+        if (waited_ms >= SLOW_MS && !is_noticed && !(nodes->style == EXEC_PLAIN && nodes->items->offset) &&
+            !(nodes->is_any && nodes->items->task.has_run))
             notice_slow(nodes);
         is_noticed = waited_ms >= SLOW_MS;
         attachments_replicate_in_background(attachments, &session->client);
@@ -269,9 +277,9 @@ static int plan_run(struct session *session, struct arena *arena, struct definit
     } else {
         definition->selector_count = 0;
     }
-    nodes->style = result_is_json()                              ? EXEC_JSON
-                   : nodes->count == 1 && !isatty(STDOUT_FILENO) ? EXEC_PLAIN
-                                                                 : EXEC_FOLDED;
+    nodes->style = result_is_json()                                                 ? EXEC_JSON
+                   : nodes->is_any || (nodes->count == 1 && !isatty(STDOUT_FILENO)) ? EXEC_PLAIN
+                                                                                    : EXEC_FOLDED;
     // A pipe must not get the output of a failed attempt in front of that of the successful one.
     nodes->is_collecting =
         nodes->style == EXEC_JSON || (nodes->style == EXEC_PLAIN && definition->retry_times);
@@ -315,6 +323,7 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     const bool is_dry = command_line_has(line, "dry-run");
     CLEANUP(exec_nodes_deinit)
     struct exec_nodes nodes = {.client = &session.client,
+                               .is_any = command_line_has(line, "any"),
                                .is_listed = options.value_count < line->value_count};
     struct exec_report report = {.nodes = &nodes, .awaits_offline = command_line_has(line, "within")};
     struct definition definition;

@@ -75,6 +75,9 @@ static void read_members(struct exec_nodes *nodes)
     client_send(nodes->client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(nodes->client, CONTROL_REPLY_MEMBER, &reply)) {
         struct exec_node *node = find_node(nodes, &reply.is.member.node);
+        if (nodes->is_any && reply.is.member.state != CONTROL_LEFT &&
+            strcmp(reply.is.member.name, nodes->items->name) == 0)
+            node = nodes->items;
         if (node && !node->is_left_out)
             note_member(node, &reply.is.member);
     }
@@ -132,7 +135,7 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
             worker_count
                 ? "only workers match, so nothing was run; add --workers to run on them"
                 : "no node matches, so nothing was run; `katydid members` lists the nodes and their labels");
-    if (worker_count)
+    if (worker_count && !nodes->is_any)
         print_notice("leaving out %s; add --workers to run on workers too",
                      print_count(worker_count, "worker").text);
     sort_nodes(nodes);
@@ -142,6 +145,13 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
         read_members(nodes);
     }
     return COMMAND_DONE;
+}
+
+void exec_nodes_keep_one(struct exec_nodes *nodes)
+{
+    nodes->items[0] = (struct exec_node){.name = "any node"}; // its zero id is the target of such a run
+    nodes->by_id[0] = nodes->items;
+    nodes->count = 1;
 }
 
 // --- output ---
@@ -271,6 +281,8 @@ static void note_row(struct exec_nodes *nodes, const struct control_run *row)
         close_follower(nodes, node);
         node->offset = 0;
     }
+    if (nodes->is_any && row->node && row->node[0])
+        snprintf(node->name, sizeof node->name, "%s", row->node);
     node->task = *row;
     reason_copy(node->reason.packed, sizeof node->reason.packed, row->reason);
     node->task.reason = node->reason.packed;

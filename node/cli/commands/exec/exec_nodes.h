@@ -63,6 +63,7 @@ struct exec_nodes {
     const void *excuse_context;
     enum exec_style style;
     bool awaits_silent; // a node that goes offline during its task is followed until the task is lost
+    bool is_any;        // the command runs on one of them
     bool is_collecting; // output is read only at the end
     bool is_listed;     // the definition selects more nodes than these, so the run request must name them
     struct exec_node *items;  // owned, sorted by name
@@ -80,6 +81,8 @@ struct exec_nodes {
 void exec_nodes_deinit(struct exec_nodes *nodes);
 // Lists the nodes that the definition selects. Fails if there are none.
 int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definition) WARN_UNUSED;
+// Replaces the nodes with one, which stands for whichever runs the command.
+void exec_nodes_keep_one(struct exec_nodes *nodes);
 // Waits for a change, but at most `wait_ms`, and then updates the state and output of each node.
 int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms) WARN_UNUSED;
 size_t exec_nodes_count(const struct exec_nodes *nodes, enum exec_state state);

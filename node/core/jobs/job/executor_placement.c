@@ -12,6 +12,7 @@
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 #include "proto/record/node_filter.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 
@@ -59,13 +60,18 @@ static bool hands_over(const struct jobs *jobs, const struct job *job)
            (definition->prefer[0] || !jobs_runs_on(jobs, job, &jobs->self->id));
 }
 
+bool placement_is_any(const struct job *job)
+{
+    return !job->spec.is_per_node && !job->spec.fanout_kind && transient_is_job(job->name);
+}
+
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt)
 {
     // The retry of a batch's task waits in the owner's queue until some node has room.
     return !job->spec.is_per_node &&
            ((jobs_is_task(job, &key->target) && job->spec.fanout_kind != SPREAD_TASKS) ||
-            placement_find_request(jobs, key) || hands_over(jobs, job) ||
+            placement_find_request(jobs, key) || hands_over(jobs, job) || placement_is_any(job) ||
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
 
@@ -244,7 +250,8 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
         .profile = is_preferred ? PROFILE_LAN : node->profile,
         .is_full = !fleet_free_slots(fleet, id) && !is_worth_waiting,
         .is_second_choice = !is_preferred,
-        .is_other = !is_self && run_target_of(&choice->request->key->target) == RUN_ANY_NODE,
+        .is_other = !is_self && !placement_is_any(choice->job) &&
+                    run_target_of(&choice->request->key->target) == RUN_ANY_NODE,
         .place = rendezvous_draw(&choice->key, &node->rank)};
     candidate.task_count = placement_is_done(choice->jobs, choice->request->key, id);
     for (size_t i = 0; i < choice->executor_count; i++)

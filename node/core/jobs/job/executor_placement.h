@@ -43,6 +43,8 @@ struct placement_request {
     bool is_offload;
 };
 
+// Returns true for a command of `exec --any`, which prefers no node, not even its owner.
+bool placement_is_any(const struct job *job);
 // Returns true if a node must be chosen to execute the attempt, or false if the attempt simply runs on the
 // owner.
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,

@@ -4,6 +4,7 @@
 #include "crdt/scope_match.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/groups/held_permits.h"
+#include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/jobs/run/local_runs.h"
@@ -15,7 +16,8 @@
 
 bool admission_is_exempt(const struct schedule *schedule, const struct job *job)
 {
-    if (!job->row || !transient_is_job(job->name) || job->spec.fanout_kind == SPREAD_TASKS)
+    if (!job->row || !transient_is_job(job->name) || job->spec.fanout_kind == SPREAD_TASKS ||
+        placement_is_any(job))
         return false;
     const struct scope *scope = permission_find_scope(&schedule->self->authority, &job->spec.signer);
     return scope && !scope_limits_jobs(scope);

@@ -23,7 +23,8 @@ enum {
     ADMISSION_UNKNOWN_MS = 1000,
 };
 
-// Returns true for a command of `exec` whose key has no limits. It gets through on a full or drained node.
+// Returns true for a command of `exec`, without --any, whose key has no limits. It gets through on a full or
+// drained node.
 bool admission_is_exempt(const struct schedule *schedule, const struct job *job);
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending);
 // Adds a run that is still going after a restart of the network process to the run queue, so that its
