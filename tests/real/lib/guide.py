@@ -1,7 +1,7 @@
 # guide.py - runs the code blocks of a document as a reader would.
 #
 # Every line of a ```sh block must exit 0, or N if its comment is "exits N" or starts with "exits N;".
-# A ```yaml, ```crontab, ```sql, ```snakemake, ```python or ```bash block whose first line is a comment with a file name is written to that file.
+# A ```yaml, ```crontab, ```sql, ```snakemake, ```python, ```make or ```bash block whose first line is a comment with a file name is written to that file.
 # A block that cannot run here is preceded by "<!-- not run by the guide test: REASON -->".
 import os
 import pwd
@@ -43,7 +43,7 @@ def follow(path, node, heading=None):
             body = re.sub(r"(--user |user: )root", rf"\g<1>{pwd.getpwuid(os.geteuid()).pw_name}", body)
         if language == "sh":
             outputs += [run_line(line, node, folder) for line in body.splitlines()]
-        elif language in ("yaml", "crontab", "sql", "bash", "snakemake", "python"):
+        elif language in ("yaml", "crontab", "sql", "bash", "snakemake", "python", "make"):
             with open(os.path.join(folder, body.split()[1]), "w", encoding="utf-8") as file:
                 file.write(body)
     assert outputs, f"{path} has no commands"

@@ -32,9 +32,11 @@ enum {
     SLOW_MS = 10 * 1000, // after this, the nodes that have not finished are named
 };
 
+static volatile sig_atomic_t interruption; // the signal, or 0
+
 static void on_signal(int number)
 {
-    (void)number;
+    interruption = number;
     exec_nodes_is_interrupted = true;
 }
 
@@ -386,5 +388,11 @@ void exec_add_option(struct command_line *line, const char *option, const char *
 
 int commands_exec(const struct command_line *line)
 {
-    return exec_run(line, NULL, NULL);
+    const int status = exec_run(line, NULL, NULL);
+    if (interruption && command_line_has(line, "any")) { // so that a shell or make stops too
+        fflush(stdout);
+        signal(interruption, SIG_DFL);
+        raise(interruption);
+    }
+    return status;
 }
