@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -193,4 +194,17 @@ int file_remove_tree(int parent, const char *name)
     while ((error = remove_tree(-1, parent, name, 512)) == -EAGAIN)
         continue;
     return error;
+}
+
+char *file_find_program(const char *name)
+{
+    const char *folders = getenv("PATH");
+    AUTO_FREE char *copy = base_copy_text(folders ? folders : "/bin:/usr/bin");
+    for (char *rest = copy; rest;) {
+        char path[PATH_MAX];
+        snprintf(path, sizeof path, "%s/%s", strsep(&rest, ":"), name);
+        if (access(path, X_OK) == 0)
+            return realpath(path, NULL);
+    }
+    return NULL;
 }

@@ -40,4 +40,7 @@ int file_make_parents(const char *path, mode_t mode) WARN_UNUSED;
 // Removes a file or a tree. Follows no symlink, even if another user swaps one in, and enters no mount point.
 int file_remove_tree(int parent, const char *name);
 
+// Returns the real path of the program `name` in $PATH, which the caller frees, or NULL.
+char *file_find_program(const char *name);
+
 #endif

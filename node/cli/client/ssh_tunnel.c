@@ -19,6 +19,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
 // The host's first line is GREETING PROTOCOL VERSION FLEET NODE-KEY NODE OWNER USER. Later versions may add
@@ -51,12 +52,49 @@ static const char *path_of(const char *url)
     return strchrnul(url + strlen(TUNNEL_SCHEME), '/');
 }
 
-// The path goes to a shell, and parts of the rest may go to one through a ProxyCommand.
+struct login { // the parts of [USER@]HOST[:PORT]
+    char text[TUNNEL_HOST_SIZE];
+    char *user, *host, *port; // in `text`; `user` and `port` may be NULL
+};
+
+static bool is_word(const char *text, const char *characters)
+{
+    return text[0] && text[0] != '-' && !text[strspn(text, characters)];
+}
+
+// Returns false if a part could be taken for an option, or means something to the shell of a ProxyCommand.
+static bool parse_login(const char *url, struct login *login)
+{
+    const char *start = url + strlen(TUNNEL_SCHEME);
+    *login = (struct login){.host = login->text};
+    snprintf(login->text, sizeof login->text, "%.*s", (int)(path_of(url) - start), start);
+    char *at = strrchr(login->text, '@');
+    if (at) {
+        *at = '\0';
+        login->user = login->text;
+        login->host = at + 1;
+        while ((at = strstr(login->user, "%40"))) {
+            *at = '@';
+            memmove(at + 1, at + 3, strlen(at + 3) + 1);
+        }
+    }
+    login->port = login->host;
+    if (login->host[0] == '[') {
+        login->host = strsep(&login->port, "]") + 1;
+        if (!login->port || !strchr(":", login->port[0]))
+            return false;
+    }
+    strsep(&login->port, ":");
+    return is_word(login->host, WORD ":+") && (!login->user || is_word(login->user, WORD "@+")) &&
+           (!login->port || is_word(login->port, "0123456789"));
+}
+
 bool tunnel_url_is_valid(const char *url)
 {
-    const char *host = text_after(url, TUNNEL_SCHEME);
-    return host && !strchr("-/", host[0]) && strlen(host) < TUNNEL_HOST_SIZE &&
-           !host[strspn(host, WORD "@:[]/+")];
+    const char *rest = text_after(url, TUNNEL_SCHEME);
+    struct login login;
+    return rest && strlen(rest) < TUNNEL_HOST_SIZE && parse_login(url, &login) &&
+           (!path_of(url)[0] || is_word(path_of(url), WORD "@:[]/+")); // the path goes to a shell
 }
 
 bool tunnel_find(const char *directory, struct tunnel_host *ret_host)
@@ -79,6 +117,12 @@ void tunnel_serve(const struct pin *pin, const struct tunnel_host *host, int (*c
 
 // --- the session ---
 
+static bool is_dropbear(void)
+{
+    AUTO_FREE char *path = file_find_program("ssh");
+    return path && name_is_listed(strrchr(path, '/') + 1, "dbclient,dropbear,dropbearmulti");
+}
+
 // A later session asks and prints nothing, because the command is using the terminal.
 static _Noreturn void execute_ssh(const struct tunnel *tunnel, int stream, bool is_first)
 {
@@ -96,9 +140,18 @@ static _Noreturn void execute_ssh(const struct tunnel *tunnel, int stream, bool 
     signal(SIGHUP, tunnel->on_hangup); // with this signal, ssh ends its proxy
     unsetenv("KATYDID_PASSPHRASE");
     unsetenv("KATYDID_NEW_PASSPHRASE");
-    execlp("ssh", "ssh", "-Tax", "-oClearAllForwardings=yes", "-oRemoteCommand=none", "-oConnectTimeout=20",
-           "-oServerAliveInterval=10", is_first ? "-T" : "-oBatchMode=yes", "--",
-           print_new(TUNNEL_SCHEME "%s", tunnel->host.name), command, (char *)NULL);
+    struct login login;
+    if (!parse_login(tunnel->url, &login))
+        _exit(STATUS_SSH_FAILED);
+    const char *batch = is_first ? "-T" : "-oBatchMode=yes", // a repeated -T stands for no option
+        *user = login.user ? print_new("-l%s", login.user) : "-T",
+               *port = login.port ? print_new("-p%s", login.port) : "-T";
+    if (is_dropbear()) // it forwards nothing unasked, and warns about each of OpenSSH's options
+        execlp("ssh", "ssh", "-T", "-K10", batch, user, port, login.host, command, (char *)NULL);
+    else
+        execlp("ssh", "ssh", "-Tax", "-oClearAllForwardings=yes", "-oRemoteCommand=none",
+               "-oConnectTimeout=20", "-oServerAliveInterval=10", batch, user, port, "--", login.host,
+               command, (char *)NULL);
     _exit(STATUS_NO_SSH);
 }
 

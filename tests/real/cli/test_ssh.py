@@ -14,6 +14,7 @@ import fleet
 import fleet_case
 import needs
 import sshd
+import suite
 from guide import blocks_of
 
 
@@ -96,6 +97,22 @@ class Laptop(fleet_case.FleetCase):
         self.assertIn("about this machine", self.shell("katydid leave", fleet.USAGE))
         self.assertIn("expected ssh://", self.shell("katydid jobs --url ssh://-oa=b", fleet.USAGE))
         fleet.wait_until(lambda: not list(self.home.glob("katydid-ssh-*")), 30, "the tunnels have cleaned up")
+
+    def test_the_parts_of_a_url_reach_ssh(self):
+        write_script(self.home / "bin/ssh", f'{shutil.which("ssh")} -F none -G "$@" >&2; exit 255')
+        for url, host, port in ("ann@corp.example@nas", "nas", 22), ("ann%40corp.example@[::1]:23/dir", "::1", 23):
+            self.assertIn(f"user ann@corp.example\nhostname {host}\nport {port}\n", self.shell(f"! katydid jobs --url 'ssh://{url}'"))
+        for url in "a@-Jb", "[-Jb]", "-a@b", "a%60b@c", "a%h", "a:-1", "a@", "[::1", "[::1]x", "a,b", "a/$b":
+            self.shell(f"katydid jobs --url 'ssh://{url}'", fleet.USAGE)
+
+    @suite.nightly
+    @needs.program("dbclient", "dropbearconvert")
+    def test_the_client_of_dropbear(self):
+        self.shell(f"mkdir -p .ssh; dropbearconvert openssh dropbear {self.account}/key .ssh/id_dropbear; "
+                   f"echo {self.nas.address} $(cut -d' ' -f1,2 {self.account}/key.pub) >.ssh/known_hosts; ln -sf $(command -v dbclient) bin/ssh")
+        output = self.shell(f"katydid --url ssh://{fleet.LOGIN}@{self.nas.address}:{sshd.SSH_PORT} exec --node nas AS -- echo hello")
+        self.assertIn("hello", output)
+        self.assertNotIn("Ignoring", output)
 
     def test_jump_hosts_and_proxies_end_with_the_command(self):
         key, config = self.account / "key", self.home / "config"
