@@ -234,11 +234,12 @@ static bool is_name_reserved(const struct import_result *imported, const char *n
     return false;
 }
 
-// Returns true if `name` is `full_name`, with or without a hashed suffix.
+// Returns true if `name` is `full_name`, with or without a task or a hashed suffix.
 static bool is_variant(const char *name, const char *full_name)
 {
     const size_t size = strnlen(full_name, LIMIT_NAME_SIZE_MAX - SUFFIX_SIZE);
-    return strcmp(name, full_name) == 0 ||
+    const char *rest = text_after(name, full_name);
+    return (rest && (!rest[0] || text_starts_with(rest, "--"))) ||
            (strncmp(name, full_name, size) == 0 && name_glob("-????", name + size) &&
             strspn(name + size + 1, "0123456789abcdef") == SUFFIX_SIZE - 1);
 }
@@ -260,17 +261,19 @@ static const char *find_known_name(const struct import_result *imported, const c
     return name;
 }
 
-bool import_result_name(struct import_result *imported, const char *hint, const char *command,
+bool import_result_name(struct import_result *imported, struct import_result_hint hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE])
 {
     struct arena *arena = &imported->arena;
     const char *full_name =
-        arena_text_format(arena, "%s.%s", imported->machine.name, arena_text_name(arena, hint, true));
+        arena_text_format(arena, "%s.%s", imported->machine.name, arena_text_name(arena, hint.stem, true));
     const char *known = find_known_name(imported, full_name, command, schedule);
     if (known) {
         snprintf(ret_name, NAME_SIZE, "%s", known);
         return true;
     }
+    if (hint.task[0])
+        full_name = arena_text_format(arena, "%s--%s", full_name, arena_text_name(arena, hint.task, true));
     bool is_truncated = snprintf(ret_name, NAME_SIZE, "%s", full_name) >= NAME_SIZE;
     for (size_t round = 0;
          is_truncated || is_name_used(imported, ret_name) || is_name_reserved(imported, ret_name);
@@ -332,7 +335,8 @@ static const char *validate_job(const struct import_result_job *job)
 bool import_result_end(struct import_result *imported, struct import_result_job *job, const char *hint,
                        const char *why)
 {
-    if (!why && !import_result_name(imported, hint, hint, job->source, job->definition.name))
+    if (!why && !import_result_name(imported, (struct import_result_hint){hint, ""}, hint, job->source,
+                                    job->definition.name))
         why = "too many jobs would have the same name";
     if (!why) {
         complete(job);

@@ -63,10 +63,16 @@ void import_result_comment(struct import_result *imported, const char *text);
 // Keeps the names of the known jobs with this command from lines that match them less well. Call for all
 // lines of a file before naming any.
 void import_result_reserve(struct import_result *imported, const char *command, const char *schedule);
-// Names a job "MACHINE.hint". If that name is in use or too long, appends four hex digits hashed from
-// `command` and, if necessary, `schedule`. A known job with such a name passes it on if it has the same
-// command, or else the same schedule. Returns false if 100 jobs have the same hint, command and schedule.
-bool import_result_name(struct import_result *imported, const char *hint, const char *command,
+
+struct import_result_hint {
+    const char *stem, *task; // `task` may be ""
+};
+
+// Names a job "MACHINE.stem" or "MACHINE.stem--task". If that name is in use or too long, appends four hex
+// digits hashed from `command` and, if necessary, `schedule`. A known job with this stem passes its name on
+// if it has the same command, or else the same schedule. Returns false if 100 jobs have the same hint,
+// command and schedule.
+bool import_result_name(struct import_result *imported, struct import_result_hint hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE]);
 // Appends a named job to the job file.
 void import_result_append(struct import_result *imported, const struct definition *definition);

@@ -57,6 +57,32 @@ class Machine(fleet_case.FleetCase):
         self.node.init()
         self.node.start()
 
+    def test_arguments_tell_the_lines_of_one_program_apart(self):
+        def convert(*commands):
+            text = self.imported("-", "--user", "root", stdin="".join(f"0 3 1 1 * {command}\n" for command in commands)).stdout
+            return text, re.findall(r"^  one\.root\.(\S+):$", text, re.M)
+
+        self.start()
+        self.node.run("apply", "-", stdin=convert("manage.py run old")[0])
+        text, names = convert("python3 manage.py run mail:send", "manage.py run old", "lock.sh -n /a.lock '/bin/index x=1'",
+                              "lock.sh -n /b.lock /bin/db2", "curl -u ann:word https://host/topic a1b2c3 > log", "curl other")
+        self.assertEqual(names, ["manage.py--mail-send", "manage.py", "lock.sh--index", "lock.sh--db2", "curl", "curl--other"])
+        self.node.run("apply", "-", stdin=text)
+        self.assertEqual(convert("curl other")[1], ["curl--other"])
+
+    def test_a_forgotten_user_field_is_pointed_out(self):
+        self.add_users("ann", "date")
+        for word, is_user in ("root", True), ("ann", True), ("date", False), ("unknown", False):
+            self.assertEqual("--user-field" in self.imported("-", "--user", "root", stdin=f"@daily {word}\tx\n").stderr, is_user)
+
+    @needs.file("/lib/systemd")
+    def test_systemd_cron_is_pointed_out(self):
+        subprocess.run([*self.node.prefix, "mount", "-t", "tmpfs", "none", "/lib/systemd"], check=True)
+        self.put("/etc/crontab", "@weekly root true\n")
+        self.assertNotIn("systemd-cron", self.imported("--system").stderr)
+        self.put("/lib/systemd/system-generators/systemd-crontab-generator", "")
+        self.assertIn("systemd-cron", self.imported("--system").stderr)
+
     def test_command_gets_the_same_environment_as_under_cron(self):
         self.start()
         self.put("/etc/environment", 'export PROXY="a b"\nPATH=/of/the/session\n')

@@ -322,6 +322,11 @@ static int print_crontab_result(struct task *task)
         print_notice("parsed with the rules of %s (%s%s); use --dialect to override",
                      task->source.dialect->daemon, task->evidence ? "found " : "no cron daemon is installed",
                      task->evidence ? task->evidence : "");
+    if (crontab_dialect_has_systemd_cron())
+        print_notice("this machine has systemd-cron, whose own rules are not carried over: there, @weekly is "
+                     "on Monday, @daily and the like are caught up, and TZ, PERSISTENT, DELAY, RANDOM_DELAY "
+                     "and START_HOURS_RANGE affect the schedule; compare `katydid check` with `systemctl "
+                     "list-timers 'cron-*'`");
     if (task->import.job_count && task->source.machine->is_local &&
         crontab_job_loses_limits(task->source.dialect))
         print_notice("the limits in /etc/security do not apply to jobs; use `ulimit` in any command that "

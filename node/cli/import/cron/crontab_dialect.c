@@ -7,6 +7,8 @@
 #include "node/cli/import/cron/run_parts.h"
 #include "proto/base/name_validation.h"
 
+#define SYSTEMD_CRON "/lib/systemd/system-generators/systemd-crontab-generator"
+
 static const struct crontab_dialect DIALECTS[] = {
     {CRONTAB_DIALECT_DEBIAN, "debian", "Debian's cron", "/usr/bin:/bin", "", .has_percent = true,
      .is_strict = true, .overlaps = true},
@@ -68,6 +70,11 @@ const struct crontab_dialect *crontab_dialect_detect(const char *path, const cha
         kind = CRONTAB_DIALECT_BUSYBOX;
     }
     return &DIALECTS[kind];
+}
+
+bool crontab_dialect_has_systemd_cron(void)
+{
+    return access(SYSTEMD_CRON, F_OK) == 0 || access("/usr" SYSTEMD_CRON, F_OK) == 0;
 }
 
 bool crontab_dialect_reads(const struct crontab_dialect *dialect, const char *name)

@@ -45,6 +45,9 @@ const struct crontab_dialect *crontab_dialect_find(const char *word);
 // that identified the daemon, or to NULL if Debian's cron is assumed by default.
 const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_marker);
 
+// Returns true if systemd-cron runs the crontabs of this machine. Its rules are not among the dialects.
+bool crontab_dialect_has_systemd_cron(void);
+
 // Returns true if the daemon reads a file with this name in /etc/cron.d.
 bool crontab_dialect_reads(const struct crontab_dialect *dialect, const char *name);
 

@@ -12,6 +12,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
@@ -25,6 +26,7 @@ struct cursor { // position in the crontab being imported
     struct crontab_import *import;
     const struct crontab_job_source *source;
     const struct crontab_item *item;
+    const json_t *word_counts; // of the file (crontab_name_count), or NULL
 };
 
 void crontab_import_deinit(struct crontab_import *import)
@@ -150,16 +152,35 @@ static void warn_sudo(const struct cursor *cursor, const struct definition *defi
                              "sudo in these jobs needs `privileges: gain`, which a node's policy may deny");
 }
 
+// Warns if a command begins with the name of a user that is no program, unlike `mail` or `git`.
+static void warn_user_field(const struct cursor *cursor)
+{
+    struct import_result *result = &cursor->import->result;
+    const char *rest = cursor->item->command, *word = arena_text_next_word(&result->arena, &rest);
+    const char *owner = cursor->source->user;
+    if (!owner || cursor->source->is_installed || !rest[0] || strchr(word, '/') ||
+        (strcmp(word, owner) != 0 && !getpwnam(word)))
+        return;
+    AUTO_FREE char *program = file_find_program(word);
+    if (!program)
+        import_result_advise(result,
+                             "%s: commands begin with `%s`, which is a user; if this is a system crontab, as "
+                             "in /etc/cron.d, import it with --user-field instead of --user",
+                             cursor->source->path, word);
+}
+
 static void import_job(const struct cursor *cursor)
 {
     struct crontab_import *import = cursor->import;
     const struct crontab_item *item = cursor->item;
     struct import_result_job job = import_result_begin(&import->result, cursor->source->path);
-    char folder[RUN_PARTS_PATH_SIZE], program[NAME_SIZE];
+    char folder[RUN_PARTS_PATH_SIZE], program[NAME_SIZE], task[NAME_SIZE];
     const char *why = crontab_job_make(cursor->source, item, &job);
     bool has_folder = item->line && run_parts_folder(item->command, folder);
     crontab_name(has_folder ? folder : item->command, program, sizeof program);
-    if (why || !import_result_name(&import->result, hint_of(cursor, program), item->command,
+    crontab_name_task(has_folder ? "" : item->command, cursor->word_counts, task, sizeof task);
+    const struct import_result_hint hint = {hint_of(cursor, program), task};
+    if (why || !import_result_name(&import->result, hint, item->command,
                                    item->expression ? item->expression : "", job.definition.name)) {
         skip_line(cursor, why ? why : "100 earlier lines are identical; use one job with `shards` instead");
         return;
@@ -178,6 +199,7 @@ static void import_job(const struct cursor *cursor)
                              "slots while it runs (four per core; see `agent --slots`)");
     warn_missing_home(cursor, &job.definition);
     warn_sudo(cursor, &job.definition);
+    warn_user_field(cursor);
     import_result_append(&import->result, &job.definition);
     *APPEND(import->jobs, import->job_count, import->job_capacity) =
         (struct crontab_import_job){job.definition, cursor->source->path, item};
@@ -297,6 +319,7 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_job
 {
     const struct crontab_job_source owned = copy_source(import, source);
     struct crontab crontab;
+    json_auto_t *word_counts = json_object();
     if (is_too_large(text)) {
         crontab_import_skip(import, owned.path,
                             "it is larger than 1 MiB or 10,000 lines; split it into smaller files");
@@ -314,11 +337,13 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_job
     import_result_comment(&import->result, owned.path);
     for (size_t i = 0; i < crontab.count; i++) {
         const struct crontab_item *item = &crontab.items[i];
-        if (item->kind == CRONTAB_JOB)
-            import_result_reserve(&import->result, item->command, item->expression ? item->expression : "");
+        if (item->kind != CRONTAB_JOB)
+            continue;
+        crontab_name_count(item->command, word_counts);
+        import_result_reserve(&import->result, item->command, item->expression ? item->expression : "");
     }
     for (size_t i = 0; i < crontab.count; i++)
-        import_item(&(struct cursor){import, &owned, &crontab.items[i]}, is_ignored);
+        import_item(&(struct cursor){import, &owned, &crontab.items[i], word_counts}, is_ignored);
 }
 
 void crontab_import_script(struct crontab_import *import, const struct crontab_job_source *source,
@@ -330,5 +355,5 @@ void crontab_import_script(struct crontab_import *import, const struct crontab_j
                                   .text = owned.path,
                                   .expression = expression,
                                   .command = arena_text_quote(&import->result.arena, owned.path)};
-    import_item(&(struct cursor){import, &owned, item}, false);
+    import_item(&(struct cursor){import, &owned, item, NULL}, false);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/output/print.h"
 #include "proto/base/name_validation.h"
 
 enum { WORD_SIZE = 64 };
@@ -75,7 +76,8 @@ static bool find_program(const char **at, char ret_word[WORD_SIZE])
     return false;
 }
 
-static void find_word(const char *command, char ret_word[WORD_SIZE])
+// Finds the main program, and returns the text after it.
+static const char *find_word(const char *command, char ret_word[WORD_SIZE])
 {
     char word[WORD_SIZE];
     ret_word[0] = '\0';
@@ -84,9 +86,10 @@ static void find_word(const char *command, char ret_word[WORD_SIZE])
         if (is_found || (word[0] && !is_among(word, "fi done exit")))
             memcpy(ret_word, word, WORD_SIZE);
         if (is_found)
-            return;
+            break;
         command += strcspn(command, ";&|\n");
     }
+    return command;
 }
 
 void crontab_name(const char *command, char *ret_name, size_t size)
@@ -100,4 +103,47 @@ void crontab_name(const char *command, char *ret_name, size_t size)
     ret_name[length] = '\0';
     if (!length)
         snprintf(ret_name, size, "job");
+}
+
+// Reads the next argument that can name a task. Names appear in alerts, so this skips what may be a
+// credential: the value of an option, a URL, and a word with capitals or inner digits.
+static bool next_task(const char **at, char ret_word[WORD_SIZE])
+{
+    bool is_operand, is_value = false;
+    for (const char *start = *at; next_word(at, ret_word, &is_operand); start = *at) {
+        const size_t size = (size_t)(*at - start);
+        const char *digits = ret_word + strspn(ret_word, "abcdefghijklmnopqrstuvwxyz._-:");
+        if (memchr(start, '>', size) || memchr(start, '<', size) || ret_word[0] == '#')
+            return false;
+        if (is_operand && !is_value && !memmem(start, size, "://", 3) &&
+            islower((unsigned char)ret_word[0]) && strlen(digits) <= 2 &&
+            !digits[strspn(digits, "0123456789")])
+            return true;
+        is_value = ret_word[0] == '-' && !strchr(ret_word, '=');
+    }
+    return false;
+}
+
+static json_int_t count_of(const json_t *counts, const char *program, const char *word)
+{
+    return json_integer_value(json_object_get(counts, print_format("%s %s", program, word).text));
+}
+
+void crontab_name_count(const char *command, json_t *counts)
+{
+    char program[WORD_SIZE], word[WORD_SIZE] = ""; // "" counts the program's lines
+    command = find_word(command, program);
+    do
+        json_object_set_new(counts, print_format("%s %s", program, word).text,
+                            json_integer(count_of(counts, program, word) + 1));
+    while (next_task(&command, word));
+}
+
+void crontab_name_task(const char *command, const json_t *counts, char *ret_task, size_t size)
+{
+    char program[WORD_SIZE], word[WORD_SIZE], rarest[WORD_SIZE] = "";
+    for (command = find_word(command, program); next_task(&command, word);)
+        if (count_of(counts, program, word) < count_of(counts, program, rarest))
+            memcpy(rarest, word, WORD_SIZE);
+    snprintf(ret_task, size, "%s", rarest);
 }

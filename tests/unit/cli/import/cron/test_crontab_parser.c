@@ -240,7 +240,7 @@ static void an_import_is_a_job_file(void **state)
     assert_int_equal(import.job_count, 4);
     assert_int_equal(import.setting_count, 4);
     assert_int_equal(import.result.skipped_count, 1);
-    assert_string_equal(first->name, "nas.ops.tar");
+    assert_string_equal(first->name, "nas.ops.tar--srv");
     assert_string_equal(first->user, "ops");
     assert_string_equal(first->node, "nas");
     assert_string_equal(first->standard_input, "in\nput\n");
