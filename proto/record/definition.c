@@ -305,9 +305,9 @@ static bool is_serial_chain(const struct definition *definition)
     return definition->is_serial_chain;
 }
 
-static bool has_parameters(const struct definition *definition)
+bool definition_needs_parameters(const struct definition *definition)
 {
-    return definition->parameter_count;
+    return definition->parameter_count || definition->webhook.reads_query;
 }
 
 static bool lists_trigger_ids(const struct definition *definition)
@@ -320,7 +320,7 @@ static const struct {
     bool (*applies)(const struct definition *definition);
 } DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
                      {FEATURES_FILES, definition_has_files},
-                     {FEATURES_PARAMETERS, has_parameters},
+                     {FEATURES_PARAMETERS, definition_needs_parameters},
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_TREES, definition_needs_trees},
                      {FEATURES_ROLLOUTS, definition_needs_rollouts},
@@ -507,6 +507,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),
 
+    CODEC_ANY(658, struct definition, webhook.reads_query),
     CODEC_TEXT_OR_NULL(659, struct definition, webhook.former_gateways, LIMIT_TEXT_SIZE_MAX),
     CODEC_ID_OR_ZERO(660, struct definition, webhook.token),
     CODEC_TEXT_OR_NULL(661, struct definition, webhook.gateways, LIMIT_TEXT_SIZE_MAX),

@@ -173,6 +173,8 @@ struct definition_webhook { // lets HTTP requests fire the job's first event tri
     const char *fields; // comma-separated parts of a request that become the data, or NULL for the whole body
     bool drops_body;    // the event has no data
     bool allows_get;    // a GET counts as a POST of its query
+    bool reads_query; // a part in `fields`, `id` or `filters` is query:NAME, which 1.1 would look for in the
+                      // body
     char secret[NAME_SIZE]; // name of the secret with which requests must be signed, or ""
     const char
         *id; // comma-separated parts of a request that form its delivery id, or NULL for the usual ones
@@ -347,6 +349,7 @@ const char *definition_find_unmet_need(const struct definition *definition);
 bool definition_needs_deliveries(const struct definition *definition);
 bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
 bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
+bool definition_needs_parameters(const struct definition *definition);
 bool definition_needs_trees(const struct definition *definition);
 #define DEFINITION_UPGRADE_CHECK "UPGRADE_CHECK" // the variable that holds the check of an upgrade
 // Returns true if a node gets all attached files before the command starts. Otherwise the command downloads

@@ -122,7 +122,7 @@ const char *features_find_missing(const struct features *features, const struct 
     // A definition that has not been encoded yet does not list these.
     if (definition_is_ensured(definition) && !features_has(features, FEATURES_ENSURE))
         return FEATURES_ENSURE;
-    if (definition->parameter_count && !features_has(features, FEATURES_PARAMETERS))
+    if (definition_needs_parameters(definition) && !features_has(features, FEATURES_PARAMETERS))
         return FEATURES_PARAMETERS;
     if (definition_has_each(definition) && !features_has(features, FEATURES_EACH))
         return FEATURES_EACH;

@@ -64,15 +64,17 @@ static int check_versions(struct session *session, const struct definition *defi
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
     const struct definition_webhook *webhook = &definition->webhook;
-    if (definition_needs_deliveries(definition) || (webhook->fields && strchr(webhook->fields, '*')))
+    const char *feature = webhook->reads_query ? FEATURES_PARAMETERS : FEATURES_DELIVERIES;
+    if (definition_needs_deliveries(definition) || webhook->reads_query ||
+        (webhook->fields && strchr(webhook->fields, '*')))
         RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
     for (size_t i = 0; i < nodes.count; i++) {
         const struct control_member *node = &nodes.members[i];
         if (name_is_listed(node->name, webhook->gateways) && !node->has_unknown_features &&
-            !features_has(&node->features, FEATURES_DELIVERIES))
-            return print_failure("gateway %s has version 1.0, which lacks these settings of %s; upgrade it, "
+            !features_has(&node->features, feature))
+            return print_failure("gateway %s has version %s, which lacks these settings of %s; upgrade it, "
                                  "or choose another with --gateway of `katydid hook`",
-                                 node->name, definition->name);
+                                 node->name, webhook->reads_query ? "1.1 or older" : "1.0", definition->name);
     }
     return COMMAND_DONE;
 }

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "node/io/http/route_table.h"
 #include "node/io/http/webhook_body.h"
 #include "node/io/http/webhook_signature.h"
 #include "node/io/json/json_document.h"
@@ -11,6 +13,8 @@
 #include "proto/record/definition.h"
 #include "proto/record/parameters.h"
 #include "proto/record/step_values.h"
+
+enum { QUERY_BYTE_STEPS = 16 };
 
 // Where well-known senders put the delivery id. The first row that a request has counts.
 static const struct {
@@ -48,6 +52,8 @@ struct reading { // a request whose body is parsed when a part of it is first ne
     struct buffer storage;
     struct bytes document;
     bool is_parsed;
+    bool has_secret_token; // WEBHOOK_TOKEN_HEADER holds the secret, which must not reach the event
+    bool ignores_query;    // no signature covers it
 };
 
 static void reading_deinit(struct reading *reading)
@@ -76,13 +82,33 @@ static struct bytes parse_body(struct reading *reading)
     return reading->document;
 }
 
+static const char *find_header(const struct reading *reading, const char *name)
+{
+    const bool is_secret = reading->has_secret_token && strcasecmp(name, WEBHOOK_TOKEN_HEADER) == 0;
+    return is_secret ? "" : http_find_header(reading->request->client, name);
+}
+
+static void add_query_field(struct reading *reading, const char *name, struct buffer *out)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const struct webhook_request *request = reading->request;
+    const struct bytes query = request->is_get ? request->body : request->query;
+    const bool may_read =
+        !reading->ignores_query && work_budget_spend(request->budget, QUERY_BYTE_STEPS * query.size);
+    add_string(may_read ? route_find_value(arena_text(&arena, query), name, &arena) : NULL, out);
+}
+
 // Appends a header or a field as JSON. Returns false for a field if the body is neither JSON nor a form.
 static bool add_part(struct reading *reading, const char *part, struct buffer *out)
 {
     const struct webhook_request *request = reading->request;
     const char *header = text_after(part, WEBHOOK_HEADER_PREFIX);
+    if (text_starts_with(part, WEBHOOK_QUERY_PREFIX)) {
+        add_query_field(reading, part + strlen(WEBHOOK_QUERY_PREFIX), out);
+        return true;
+    }
     if (header) {
-        add_string(http_find_header(request->client, header), out);
+        add_string(find_header(reading, header), out);
         return true;
     }
     if (parse_body(reading).size)
@@ -133,7 +159,7 @@ static bool read_id(struct reading *reading, const char *parts, struct buffer *i
     for (char *rest = copy; rest;) {
         CLEANUP(buffer_deinit) struct buffer value = {0};
         const char *part = strsep(&rest, ","), *name = text_after(part, WEBHOOK_HEADER_PREFIX);
-        const char *header = name ? http_find_header(reading->request->client, name) : "";
+        const char *header = name ? find_header(reading, name) : "";
         const size_t size = id->size;
         if (!header)
             return false;
@@ -241,13 +267,15 @@ static enum webhook_outcome read_values(struct reading *reading, const struct we
 static enum webhook_outcome read_request(const struct webhook_endpoint *endpoint,
                                          const struct webhook_request *request, struct webhook_report *report)
 {
-    CLEANUP(reading_deinit) struct reading reading = {.request = request};
+    CLEANUP(reading_deinit)
+    struct reading reading = {.request = request, .ignores_query = endpoint->needs_signature};
     struct webhook_signed covered = {.id = ""};
     enum webhook_outcome outcome = WEBHOOK_ACCEPTED;
     if (endpoint->needs_signature)
         outcome = webhook_signature_verify(request, bytes_of(endpoint->secret.data, endpoint->secret.size),
                                            &covered);
     report->signed_hash = covered.hash;
+    reading.has_secret_token = covered.has_token;
     if (outcome == WEBHOOK_ACCEPTED)
         outcome = apply_filters(&reading, endpoint->filters);
     if (outcome == WEBHOOK_ACCEPTED)

@@ -8,6 +8,7 @@
 
 #define WEBHOOK_PATH          "/hooks/" // followed by JOB/TOKEN
 #define WEBHOOK_HEADER_PREFIX "header:" // marks a field that is a header instead of a path in the JSON body
+#define WEBHOOK_QUERY_PREFIX  "query:"  // marks a field of the URL's query
 
 enum { WEBHOOK_STEP_COUNT_MAX = 64 * LIMIT_PAYLOAD_SIZE_MAX }; // for reading one request
 

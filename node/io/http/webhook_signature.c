@@ -16,6 +16,7 @@ static const struct scheme {
     {"webhook-signature", "v1,", "webhook-id", "webhook-timestamp"},
     {"svix-signature", "v1,", "svix-id", "svix-timestamp"},
     {"X-Hub-Signature-256", "sha256=", NULL, NULL},
+    {"X-Hub-Signature", "sha256=", NULL, NULL},
     {"X-Gitea-Signature", "", NULL, NULL},
 };
 
@@ -93,22 +94,45 @@ static bool is_recent(const char *time, int64_t now_s)
     return !*end && time_s >= now_s - WEBHOOK_TOLERANCE_S && time_s <= now_s + WEBHOOK_TOLERANCE_S;
 }
 
+// Returns the line of `secret` that begins at *at, and advances *at past it.
+static struct bytes next_key(struct bytes secret, size_t *at)
+{
+    const size_t start = *at;
+    while (*at < secret.size && secret.data[*at] != '\n' && secret.data[*at] != '\r')
+        ++*at;
+    return bytes_of(secret.data + start, (*at)++ - start);
+}
+
+static bool is_key(const char *token, struct bytes secret)
+{
+    for (size_t at = 0; token[0] && at < secret.size;) {
+        const struct bytes key = next_key(secret, &at);
+        if (key.size == strlen(token) && sodium_memcmp(key.data, token, key.size) == 0)
+            return true;
+    }
+    return false;
+}
+
 static enum webhook_outcome verify(const struct webhook_request *request, struct bytes secret,
                                    struct webhook_signed *ret_signed)
 {
-    for (size_t start = 0, end = 0; start < secret.size; start = ++end) {
-        while (end < secret.size && secret.data[end] != '\n' && secret.data[end] != '\r')
-            end++;
+    const bool has_token = is_key(header_of(request, WEBHOOK_TOKEN_HEADER), secret);
+    for (size_t at = 0; at < secret.size;) {
+        const struct bytes key = next_key(secret, &at);
         for (const struct scheme *scheme = SCHEMES; scheme < SCHEMES + COUNT_OF(SCHEMES); scheme++) {
             struct hash hash;
-            if (!is_signed(request, scheme, bytes_of(secret.data + start, end - start), &hash))
+            if (!is_signed(request, scheme, key, &hash))
                 continue;
             if (scheme->time_header &&
                 !is_recent(header_of(request, scheme->time_header), request->wall_ms / 1000))
                 return WEBHOOK_STALE_SIGNATURE;
-            *ret_signed = (struct webhook_signed){header_of(request, scheme->id_header), hash};
+            *ret_signed = (struct webhook_signed){header_of(request, scheme->id_header), hash, has_token};
             return WEBHOOK_ACCEPTED;
         }
+    }
+    if (has_token) { // without a hash: whoever could replay the request has the secret
+        *ret_signed = (struct webhook_signed){.id = "", .has_token = true};
+        return WEBHOOK_ACCEPTED;
     }
     return secret.size ? WEBHOOK_WRONG_SIGNATURE : WEBHOOK_NO_SECRET;
 }

@@ -121,6 +121,7 @@ class Parameters(fleet_case.FleetCase):
         self.assertIn("elder", self.node.run("run", "a", "--env", "TAG=x", status=fleet.FAILED).stderr)
         [url] = self.node.run("hook", "add", "a").stdout.split()
         self.assertEqual(post(url, "TAG=x"), (503, "parameters_unsupported"))
+        self.assertIn("1.1", self.node.run("hook", "add", "b", "--gateway", "elder", "--id", "query:n", status=fleet.FAILED).stderr)
         self.node.run("run", "b", "--env", "TAG=x")
         self.expect("b x")
 

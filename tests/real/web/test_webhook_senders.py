@@ -99,6 +99,29 @@ class Senders(fleet_case.FleetCase):
         self.assertEqual(post(url, *github("old", "next"), "Id: 0"), ACCEPTED)  # a replay uses up no id
         self.expect_runs("body", "timed", "next")
 
+    def test_bitbucket_and_gitlab(self):
+        secret = "It's a Secret to Everybody"
+        self.node.run("secret", "set", "key", stdin=f"old\n\n{secret}")
+        url = self.hook("add", "--secret", "key", "--field", "header:x-gitlab-token")
+        vector = "X-Hub-Signature: sha256=a4771c39fbe90f317c7824e83ddef3caae9cb3d976c214ace1f2937e133263c9"  # Atlassian's
+        self.assertEqual(post(url, "Hello World!", vector), ACCEPTED)
+        self.assertEqual(post(url + "?a", *github(secret, "Hello World!"), "Idempotency-Key: new"), DUPLICATE)
+        for header in vector, "X-Gitlab-Token;", "X-Gitlab-Token: ol", "X-Gitlab-Token: older":
+            self.assertEqual(post(url, "x", header), WRONG)
+        self.assertEqual([post(url, "x", f"X-Gitlab-Token: {secret}", f"Idempotency-Key: {key}") for key in "aba"],
+                         [ACCEPTED, ACCEPTED, DUPLICATE])
+        self.expect_runs(*['{"header:x-gitlab-token":null}'] * 3)
+        for option, value in ("--field", "query:a"), ("--id", "query:a"), ("--filter", "query:a=b"):
+            self.hook("set", option, value[6:], option, value, status=fleet.USAGE)
+
+    def test_the_query(self):
+        url = self.hook("add", "--field", "query:a.b", "--filter", "query:env!=test", "--id", "query:n", "--allow-get")
+        self.assertEqual([post(url + query, "no JSON") for query in ("?n=1&a.b=x%22+y", "?n=1", "?env=test", "")],
+                         [ACCEPTED, DUPLICATE, FILTERED, ACCEPTED])
+        self.assertEqual(post(url, "a.b=get", options=["-G"]), ACCEPTED)
+        self.expect_runs('{"query:a.b":"x\\" y"}', '{"query:a.b":null}', '{"query:a.b":"get"}')
+        self.hook("set", "--secret", "key", status=fleet.USAGE)
+
     def test_no_request_is_refused_during_a_restart(self):
         def send():
             sent.append(str(len(sent)))

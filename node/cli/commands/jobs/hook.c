@@ -17,6 +17,7 @@
 #include "node/io/http/http_auth.h"
 #include "node/io/http/webhook_request.h"
 #include "node/os/clock.h"
+#include "proto/base/text.h"
 #include "proto/base/time_units.h"
 #include "proto/record/transient_job.h"
 
@@ -272,9 +273,9 @@ static int read_paths(const struct command_line *line, const char *option, struc
             return print_usage("--filter `%.60s`: expected PATH=GLOB or PATH!=GLOB, like ref=refs/heads/main",
                                typed);
         if (!size || path[0] == '.' || strpbrk(path, ",[") || strstr(path, ".."))
-            return print_usage(
-                "--%s `%.60s`: expected one path like ref, commits.0.id or commits.*.id, or header:NAME",
-                option, path);
+            return print_usage("--%s `%.60s`: expected one path like ref, commits.0.id or commits.*.id, "
+                               "header:NAME or query:NAME",
+                               option, path);
         RETURN_IF_ERROR(check_patterns(typed + size));
         RETURN_IF_ERROR(append_item(arena, option, typed, list));
     }
@@ -307,6 +308,12 @@ static int read_sender(const struct command_line *line, struct arena *arena,
     return read_paths(line, "filter", arena, &webhook->filters);
 }
 
+// `inner` is the list's separator and the prefix.
+static bool has_query_part(const char *list, const char *inner)
+{
+    return list && (text_starts_with(list, WEBHOOK_QUERY_PREFIX) || strstr(list, inner));
+}
+
 static int read_options(const struct command_line *line, struct arena *arena,
                         struct definition_webhook *webhook)
 {
@@ -328,7 +335,14 @@ static int read_options(const struct command_line *line, struct arena *arena,
         webhook->drops_body = command_line_has(line, "no-body");
     }
     RETURN_IF_ERROR(read_paths(line, "field", arena, &webhook->fields));
-    return read_sender(line, arena, webhook);
+    RETURN_IF_ERROR(read_sender(line, arena, webhook));
+    webhook->reads_query = has_query_part(webhook->fields, "," WEBHOOK_QUERY_PREFIX) ||
+                           has_query_part(webhook->id, "," WEBHOOK_QUERY_PREFIX) ||
+                           has_query_part(webhook->filters, "\n" WEBHOOK_QUERY_PREFIX);
+    if (webhook->reads_query && webhook->secret[0])
+        return print_usage("query:NAME cannot be combined with --secret, because no signature covers the "
+                           "query; use a field of the body, or one job for each value");
+    return COMMAND_DONE;
 }
 
 // ---- add, set, rotate and rm ----
