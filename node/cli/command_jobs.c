@@ -47,6 +47,7 @@ static const struct command_option APPLY[] = {
     {"source", "NAME",
      .help = "mark the jobs for a later --prune; use one name for all checkouts of a folder",
      .default_text = "a folder's host and path"},
+    {"take-over", NULL, .help = "also replace jobs that came from another folder or --source"},
     {"yes", NULL, .help = "with --prune: delete without asking"},
     {"user", "NAME", .help = "the user to run jobs as if they do not specify one"},
     {"replaces", "RECORDS",
@@ -246,8 +247,8 @@ static const struct command_option HOOK[] = {
      .help = "listen where the agent does, or only on 127.0.0.1 for a reverse proxy",
      .default_text = "network"},
     {"field", "PATH",
-     .help = "pass only this part of a JSON body or form, like repository.name or commits.*.id, or a header, "
-             "like header:X-GitHub-Event",
+     .help = "pass only this part of a JSON body or form, like repository.name or commits.*.id, a header, "
+             "like header:X-GitHub-Event, or a field of the URL, like query:service",
      .is_repeatable = true},
     {"no-body", NULL, .help = "pass no data to the job"},
     {"whole-body", NULL, .help = "pass the body as it is, up to 1 MiB; this is the default"},

@@ -240,7 +240,6 @@ static int check_not_planted(const char *folder, const char *path)
     return COMMAND_DONE;
 }
 
-// Subfolders are not read, because the files that jobs attach may be YAML too.
 static int add_folder(struct job_set *set, const char *folder, const struct job_schema_context *context)
 {
     struct dirent **entries;
@@ -249,7 +248,7 @@ static int add_folder(struct job_set *set, const char *folder, const struct job_
     if (count < 0)
         return print_failure("%s: %s", folder, strerror(errno));
     if (!count)
-        print_notice("%s has no *.yaml or *.yml files; subfolders are not read", folder);
+        print_notice("%s has no *.yaml or *.yml files", folder);
     set->arena.ceiling = SIZE_MAX;
     for (int i = 0; i < count; i++) {
         const char *path = arena_text_format(&set->arena, "%s%s%s", folder,
@@ -263,6 +262,77 @@ static int add_folder(struct job_set *set, const char *folder, const struct job_
     return status;
 }
 
+struct job_set_nested {
+    const struct job_set_nested *next;
+    const char *path, *job; // `job` is NULL if the file cannot be parsed
+};
+
+const char *job_set_find_nested(const struct job_set *set, const char *job)
+{
+    for (const struct job_set_nested *nested = set->nested; nested; nested = nested->next)
+        if (!nested->job || strcmp(nested->job, job) == 0)
+            return nested->path;
+    return NULL;
+}
+
+static void add_nested(struct job_set *set, const char *path, const char *job)
+{
+    if (!set->nested || strcmp(set->nested->path, path) != 0)
+        print_notice("%s is left out, because it is in a subfolder; to use it, name that folder too", path);
+    const struct job_set_nested nested = {set->nested, arena_text(&set->arena, bytes_of_text(path)), job};
+    set->nested = arena_keep(&set->arena, &nested, sizeof nested);
+}
+
+// Notes the names of the jobs in a YAML file, if it is a job file. Opens nothing that those jobs refer to.
+static void scan_file(struct job_set *set, const char *path)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct job_file_error error;
+    struct job_file_node *root;
+    const int failure = safe_path_load(path, LIMIT_JOB_FILE_SIZE_MAX, &text);
+    if (failure) {
+        print_notice("%s is not searched for jobs: %s", path, strerror(-failure));
+        return;
+    }
+    if (!job_file_parse(buffer_view(&text), &arena, &root, &error)) {
+        const char *lines = arena_text(&arena, buffer_view(&text));
+        if (text_starts_with(lines, "katydid: 1") || strstr(lines, "\nkatydid: 1"))
+            add_nested(set, path, NULL);
+        return;
+    }
+    if (root->kind != JOB_FILE_MAP || !job_file_find(root, "katydid"))
+        return;
+    const struct job_file_node *jobs = job_file_find(root, "jobs"), *name = job_file_find(root, "namespace");
+    for (size_t i = 0; jobs && jobs->kind == JOB_FILE_MAP && i < jobs->count; i++) {
+        struct definition job;
+        if (read_name(&jobs->entries[i], name && name->text ? name->text : "main", &job, &error) &&
+            !job_set_has_job(set, job.namespace_name, job.name))
+            add_nested(set, path, arena_text_format(&set->arena, "%s/%s", job.namespace_name, job.name));
+    }
+}
+
+// Scans the files below `folder`. Leaves out hidden names, links to folders, and shared folders like /tmp.
+static void scan_folder(struct job_set *set, const char *folder)
+{
+    DIR *entries = opendir(folder);
+    if (!entries) {
+        print_notice("%s is not searched for jobs: %s", folder, strerror(errno));
+        return;
+    }
+    const bool is_shared = safe_path_is_drop_folder(dirfd(entries));
+    for (const struct dirent *entry; !is_shared && (entry = readdir(entries));) {
+        AUTO_FREE char *path = print_new("%s%s%s", folder, name_glob("*/", folder) ? "" : "/", entry->d_name);
+        struct stat file;
+        if (is_job_file(entry) && stat(path, &file) == 0 && S_ISREG(file.st_mode))
+            scan_file(set, path);
+        else if (entry->d_name[0] != '.' && entry->d_type != DT_REG && lstat(path, &file) == 0 &&
+                 S_ISDIR(file.st_mode))
+            scan_folder(set, path);
+    }
+    closedir(entries);
+}
+
 int job_set_add_files(struct job_set *set, const char *const *paths, size_t count,
                       const struct job_schema_context *context)
 {
@@ -271,6 +341,9 @@ int job_set_add_files(struct job_set *set, const char *const *paths, size_t coun
         if ((job_set_is_folder(paths[i]) ? add_folder : job_set_add_file)(set, paths[i], context) !=
             COMMAND_DONE)
             status = COMMAND_FAILED;
+    for (size_t i = 0; status == COMMAND_DONE && i < count; i++)
+        if (job_set_is_folder(paths[i]))
+            scan_folder(set, paths[i]);
     return status;
 }
 

@@ -9,7 +9,8 @@ struct job_set {
     struct arena arena;          // owns the memory that the jobs point to
     struct job_schema_job *jobs; // in file order; owned
     size_t job_count, job_capacity;
-    struct tree names; // set of all "namespace/name" strings and namespaces; in the arena
+    struct tree names;                   // set of all "namespace/name" strings and namespaces; in the arena
+    const struct job_set_nested *nested; // list of the jobs that only subfolders define; in the arena
 };
 
 void job_set_deinit(struct job_set *set); // safe on a zeroed struct
@@ -24,9 +25,13 @@ int job_set_add_file(struct job_set *set, const char *path,
 
 bool job_set_is_folder(const char *path);
 // Adds the valid jobs of all files and folders, and prints the errors of all files.
+// Job files in subfolders are only reported and noted in `nested`: they may be attached, fetched or vendored,
+// and must not get signed.
 int job_set_add_files(struct job_set *set, const char *const *paths, size_t count,
                       const struct job_schema_context *context) WARN_UNUSED;
 
+// Returns a file in a subfolder that defines the job "namespace/name", or is too faulty to tell; or NULL.
+const char *job_set_find_nested(const struct job_set *set, const char *job);
 bool job_set_has_namespace(const struct job_set *set, const char *namespace_name);
 bool job_set_has_job(const struct job_set *set, const char *namespace_name, const char *name);
 

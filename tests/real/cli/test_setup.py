@@ -32,13 +32,35 @@ class Setup(fleet_case.FleetCase):
         node.add("by-hand", "--", "true")
         node.run("set", "lab/last", "--note", "edited")
         moved.rename(pathlib.Path(theirs, "moved.yml"))
-        self.assertIn("--source", node.run("apply", theirs).stderr)
+        self.assertIn("--source", node.run("apply", theirs, status=fleet.FAILED).stderr)
+        self.assertEqual(node.ask("apply", theirs, "--take-over")["changed"], ["moved"])
         last.unlink()
         node.run("apply", ours, "--prune", "--dry-run", "--exit-code", status=6)
         self.assertEqual(node.ask("apply", ours, "--prune", "--yes")["pruned"], ["lab/last"])
-        node.run("apply", str(kept), "--source", "repository")
+        node.run("apply", str(kept), "--source", "repository", status=fleet.FAILED)
+        node.run("apply", str(kept), "--source", "repository", "--take-over")
         kept.unlink()
         self.assertEqual(node.ask("apply", ours, "--source", "repository", "--prune", "--yes")["pruned"], ["kept"])
+
+    def test_a_file_in_a_subfolder_is_neither_applied_nor_pruned(self):
+        node = self.fleet.first_node()
+        moved, gone = self.write_job("jobs", "lab/moved"), self.write_job("jobs", "gone")
+        top, deep = moved.parent, self.write_job("jobs/a/b", "fetched").parent
+        prune = ("--source", "ours", "--prune", "--yes")
+        (deep / "ci.yml").write_text("jobs: {gone: {}}")
+        (deep / "chart.yaml").write_text("{{ if")
+        (deep / "loop").symlink_to(top)
+        os.mkfifo(deep / "pipe.yaml")
+        self.write_job("jobs/tmp", "gone").parent.chmod(0o1777)
+        self.assertIn("fetched.yaml", node.run("check", str(top)).stderr)
+        self.assertEqual(node.ask("apply", str(top), *prune)["added"], ["gone", "lab/moved"])
+        os.renames(gone, top / ".old/gone.yaml")
+        moved.unlink()
+        moved = self.write_job("jobs/db", "moved")
+        for text in HEAD + "  [", "namespace: lab\n" + moved.read_text():
+            moved.write_text(text)
+            self.assertIn(f"moved to {moved}", node.run("apply", str(top), *prune, status=fleet.FAILED).stderr)
+        self.assertEqual(node.ask("apply", str(top), str(moved.parent), *prune)["pruned"], ["gone"])
 
     def test_aliases_are_expanded_within_bounds(self):
         node = self.fleet.first_node()

@@ -2,7 +2,6 @@
 // anything is signed.
 #include "node/cli/commands/jobs/apply.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/jobs/apply_source.h"
 #include "node/cli/commands/jobs/rollout_view.h"
 #include "node/cli/files/attachments.h"
 #include "node/cli/files/file_changes.h"
@@ -21,8 +21,6 @@
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/job_yaml_export.h"
-#include "node/cli/options/option.h"
-#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/chain_edits.h"
@@ -37,7 +35,6 @@
 #include "proto/base/sorted_array.h"
 
 enum { ACTIVE_CHECK_MAX = 100 }; // jobs whose unfinished runs are looked up; each takes a query to the fleet
-enum { SOURCE_SIZE_MAX = 200 };
 
 enum step_kind {
     STEP_ADDED,
@@ -68,7 +65,7 @@ struct plan {
     struct job_set set;
     const char *replaces;              // value of --replaces, or NULL to replace any version
     const char *source;                // marks the jobs for a later --prune, or NULL
-    bool has_taken_over;               // a job had another source
+    size_t foreign_count;              // jobs in the files that came from another source
     const struct apply_revert *revert; // NULL for the user's own files
     struct session session;
     struct demand_nodes nodes;
@@ -109,12 +106,6 @@ static struct step *add_step(struct plan *plan, enum step_kind kind, const char 
 
 // ---- planning ----
 
-static bool has_source(const struct definition *definition, const char *source)
-{
-    return definition->source && source ? strcmp(definition->source, source) == 0
-                                        : definition->source == source;
-}
-
 // Returns the origin of what `wanted` takes from the job's present version. A file is the user's own, but it
 // inherits the webhook, and may be a copy: from the page, or an export of a stopped job or an outdated
 // version. Any one of its keys can be harmful, so no amount of editing shows that it is not.
@@ -154,7 +145,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
         job_yaml_print_beside(base.definition, definition, name, &step->before);
         job_yaml_print_beside(definition, base.definition, name, &step->after);
         job_yaml_print_file_changes(definition, &step->after);
-        if (source && !has_source(base.definition, source))
+        if (source && !apply_source_matches(base.definition, source))
             buffer_add_format(&step->after, "    # source: %s\n", source);
     } else {
         job_change_set_first(definition, view->dead_incarnation + 1, stamp);
@@ -248,13 +239,7 @@ static int plan_job(void *context, const struct job_view *view)
     RETURN_IF_ERROR(check_short_names(job, base));
     RETURN_IF_ERROR(attachments_check_kept(job, base));
     job->definition.source = plan->source;
-    const bool changes_source = base && plan->source && !has_source(base, plan->source);
-    if (changes_source && base->source && !plan->has_taken_over) {
-        print_notice("%s came from %s, whose other jobs --prune will keep; if that is a copy of this folder, "
-                     "apply both with the same --source NAME",
-                     name_short_job(view->job), base->source);
-        plan->has_taken_over = true;
-    }
+    const bool changes_source = base && plan->source && !apply_source_matches(base, plan->source);
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
     const bool may_stay = base && !changes_source && !(plan->replaces && view->row->conflict_count) &&
@@ -268,6 +253,10 @@ static int plan_job(void *context, const struct job_view *view)
                                job_yaml_is_same(definition, base));
     }
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
+    if (kind == STEP_CHANGED && base->source && !apply_source_matches(base, plan->source)) {
+        print_notice("%s came from %s", name_short_job(view->job), base->source);
+        plan->foreign_count++;
+    }
     if (kind == STEP_CHANGED)
         RETURN_IF_ERROR(job_webhook_check_spread(&plan->session, base, definition));
     RETURN_IF_ERROR(chain_edits_check(&plan->session, view, definition));
@@ -324,12 +313,17 @@ static int plan_removal(void *context, const struct job_view *view)
     if (job_set_has_job(&plan->set, definition->namespace_name, definition->name) ||
         (!plan->source && !is_in_namespace))
         return COMMAND_DONE;
-    if (!has_source(definition, plan->source)) {
+    if (!apply_source_matches(definition, plan->source)) {
         if (is_in_namespace)
             print_notice("%s is not pruned: it came from %s", name_short_job(view->job),
                          definition->source ? definition->source : "elsewhere");
         return COMMAND_DONE;
     }
+    const char *file = job_set_find_nested(&plan->set, view->job);
+    if (file)
+        return print_failure("%s would be pruned, but may have moved to %s; nothing was signed: name that "
+                             "subfolder too, with --source '%s', or use `katydid rm`",
+                             name_short_job(view->job), file, plan->source);
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     RETURN_IF_ERROR(chain_edits_check(&plan->session, view, NULL));
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
@@ -446,6 +440,12 @@ static int make_plan(const struct command_line *line, struct plan *plan)
     struct session *session = &plan->session;
     plan->batch = sign_batch_new(&session->signer);
     RETURN_IF_ERROR(plan_jobs(plan));
+    // Files without a source are an edit, like `set`: the job stays with its source.
+    if (plan->foreign_count && plan->source && !command_line_has(line, "take-over"))
+        return print_failure(
+            "this would replace %s of another source; nothing was signed: choose other names, give all "
+            "copies of one folder the same --source NAME, or add --take-over",
+            print_count(plan->foreign_count, "job").text);
     if (command_line_has(line, "prune"))
         RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, plan_removal, plan));
     else if (plan->totals[STEP_ADDED])
@@ -636,28 +636,6 @@ static int read_files(const struct command_line *line, struct job_set *set)
     return COMMAND_DONE;
 }
 
-// A folder is known by its host and full path, because many repositories have one called `jobs`.
-static int read_source(const struct command_line *line, struct plan *plan)
-{
-    plan->source = command_line_find(line, "source");
-    for (size_t i = 0; !plan->source && i < line->argument_count; i++) {
-        char host[NAME_SIZE];
-        if (!job_set_is_folder(line->arguments[i]))
-            continue;
-        if (line->argument_count > 1)
-            return print_usage("give only one folder, or name the whole set with --source NAME");
-        AUTO_FREE char *path = realpath(line->arguments[i], NULL);
-        if (!path)
-            return print_failure("%s: %s", line->arguments[i], strerror(errno));
-        option_host_name(host);
-        plan->source = arena_text_format(&plan->set.arena, "%s:%s", host, path);
-    }
-    if (plan->source && (!plan->source[0] || !name_is_text(bytes_of_text(plan->source), SOURCE_SIZE_MAX)))
-        return print_usage("the source must be text of 1 to %d bytes; choose one with --source NAME",
-                           SOURCE_SIZE_MAX);
-    return COMMAND_DONE;
-}
-
 int commands_apply(const struct command_line *line)
 {
     return apply_run(line, NULL);
@@ -675,7 +653,7 @@ int apply_run(const struct command_line *line, const struct apply_revert *revert
     if (command_line_has(line, "exit-code") && !command_line_has(line, "dry-run"))
         return print_usage("--exit-code requires --dry-run");
     RETURN_IF_ERROR(read_files(line, &plan.set));
-    RETURN_IF_ERROR(read_source(line, &plan));
+    RETURN_IF_ERROR(apply_source_read(line, &plan.set.arena, &plan.source));
     if (plan.replaces && plan.set.job_count != 1)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));

@@ -1,0 +1,41 @@
+#include "node/cli/commands/jobs/apply_source.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/jobfile/job_set_loader.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+
+enum { SOURCE_SIZE_MAX = 200 };
+
+// A folder is known by its host and full path, because many repositories have one called `jobs`.
+int apply_source_read(const struct command_line *line, struct arena *arena, const char **ret_source)
+{
+    const char *source = command_line_find(line, "source");
+    for (size_t i = 0; !source && i < line->argument_count; i++) {
+        char host[NAME_SIZE];
+        if (!job_set_is_folder(line->arguments[i]))
+            continue;
+        if (line->argument_count > 1)
+            return print_usage("give only one folder, or name the whole set with --source NAME");
+        AUTO_FREE char *path = realpath(line->arguments[i], NULL);
+        if (!path)
+            return print_failure("%s: %s", line->arguments[i], strerror(errno));
+        option_host_name(host);
+        source = arena_text_format(arena, "%s:%s", host, path);
+    }
+    if (source && (!source[0] || !name_is_text(bytes_of_text(source), SOURCE_SIZE_MAX)))
+        return print_usage("the source must be text of 1 to %d bytes; choose one with --source NAME",
+                           SOURCE_SIZE_MAX);
+    *ret_source = source;
+    return COMMAND_DONE;
+}
+
+bool apply_source_matches(const struct definition *definition, const char *source)
+{
+    return definition->source && source ? strcmp(definition->source, source) == 0
+                                        : definition->source == source;
+}
