@@ -106,7 +106,7 @@ class ProjectFolders(ProjectCase):
     def test_a_venv_comes_back_without_its_interpreter(self):
         self.sh("cd p; mkdir bin lib; touch bin/wheel lib/m; ln -s lib lib64; ln -s /bin/sh bin/python3; ln -s /bin/sh bin/sh; ln -s python3 bin/python")
         said = self.sh("katydid cp $U a:$PWD/p got", 1)
-        self.assertRegex(said, "bin/python3: .*also left out: sh;")
+        self.assertRegex(said, "all but 2 .*bin/python3: .*also left out: sh")
         self.assertIn("got/bin/python\n", said)
         self.sh("test $(ls got/bin) = wheel; ls got/lib64/m")
 
