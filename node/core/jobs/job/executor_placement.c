@@ -57,7 +57,7 @@ static bool hands_over(const struct jobs *jobs, const struct job *job)
 {
     const struct definition *definition = job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
     return definition && definition_lets_any_peer_own(definition) &&
-           (definition->prefer[0] || !jobs_runs_on(jobs, job, &jobs->self->id));
+           (definition->prefer[0] || jobs->self->drained || !jobs_runs_on(jobs, job, &jobs->self->id));
 }
 
 bool placement_is_any(const struct job *job)

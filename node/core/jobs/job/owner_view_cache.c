@@ -62,6 +62,8 @@ static bool describe(struct jobs *jobs, struct owner_view *view, const struct di
         .entry = entry,
         .rank = {.id = entry->id, .weight = entry->weight},
         .zones = member ? &member->zones : &jobs->self->zones.announced,
+        .is_drained_peer = !entry->is_worker && fleet_is_drained(jobs->fleet, entry) &&
+                           !fleet_lacks_feature(jobs->fleet, &entry->id, FEATURES_PROBES),
         .features = member ? &member->features : &jobs->self->features,
         .clock_error_ms = member ? member->clock_error_ms : clock_error_ms(jobs->self),
         .trusts_clock = member ? member->clock_trusted : clock_is_trusted(jobs->self),

@@ -17,6 +17,7 @@ struct owner_view_node {
     struct rendezvous_node rank; // must be the first member, for sorted_by_node()
     const struct directory_node *entry;
     const struct member_zones *zones; // the time zones that the node lacks
+    bool is_drained_peer;             // of version 1.2 or later
     const struct features *features;
     uint32_t clock_error_ms;
     enum member_stall stall;

@@ -196,7 +196,8 @@ void task_backlog_update(struct schedule *schedule, struct job *job, const struc
     chunk->epoch = job->ownership.epoch;
     chunk->may_start = deadline_ms && !job->suspension;
     chunk->update_ms = MIN_OF(deadline_ms, schedule->self->wall_ms + DORMANT_MS);
-    chunk->is_eligible_here = jobs_runs_on(schedule->jobs, job, &schedule->self->id);
+    chunk->is_eligible_here =
+        !schedule->self->drained && jobs_runs_on(schedule->jobs, job, &schedule->self->id);
     chunk->open_count = chunk->turn_count = 0;
     rank_tasks(schedule, chunk, &definition->batch);
     for (const struct attempts_row *row = NULL; (row = attempts_next_task(&job->attempts, run, row));) {
