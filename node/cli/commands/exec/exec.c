@@ -80,7 +80,8 @@ static int read_span(const struct command_line *line, const struct definition *d
     const uint64_t run_ms = (definition->retry_times + 1) * attempt_ms +
                             (definition->fanout.kind ? DEFINITION_WAIT_LIMIT_MS_MAX : 0);
     *span = (struct transient_span){0, MIN_OF(run_ms, (uint64_t)TRANSIENT_SPAN_MS_MAX)};
-    return option_within(line, WITHIN_MS_DEFAULT, &span->within_ms);
+    return option_within(line, command_line_has(line, "any") ? definition->wait_limit_ms : WITHIN_MS_DEFAULT,
+                         &span->within_ms);
 }
 
 // Signs the run request. It leaves out the offline nodes, unless they are awaited or the others are too many

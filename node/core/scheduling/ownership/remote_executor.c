@@ -121,7 +121,7 @@ static void handle_probe(struct takeovers *takeovers, const struct job *job,
                          const struct message_dispatch *message)
 {
     if (is_from_owner(takeovers, job, &message->claim) && !find_obstacle(takeovers, job, message))
-        probe_on_request(takeovers->schedule, message);
+        probe_on_request(takeovers->schedule, job, message);
 }
 
 static void close_unstarted(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,

@@ -25,9 +25,16 @@ enum {
     SEARCH_MS = 15 * 1000, // for a job without a wait limit
     MARGIN_MS = 1500,      // before the wait ends, for the best node to record the skip
     FRESH_MS = 5000,       // for which a yes counts
-    RESEND_MS = 500,
+
     POLL_MS = 50,
+    SLOT_MS = 10,
 };
+
+static bool lacks_slot(const struct schedule *schedule, const struct job *job)
+{
+    return placement_is_any(job) &&
+           !queue_count_free(&schedule->jobs->queue, &jobs_definition(schedule->jobs, job)->demand);
+}
 
 // --- on the owner ---
 
@@ -73,13 +80,32 @@ static int64_t ready_ms_of(const struct jobs_pending *pending)
     return pending->progress.hold ? pending->progress.ready_ms : pending->start_ms;
 }
 
+// Returns the time between two rounds. A slot is cheaper to ask for than a condition, and changes faster.
+static int64_t pause_ms(const struct schedule *schedule, const struct job *job,
+                        const struct jobs_pending *pending)
+{
+    const int64_t waited_ms = MAX_OF(schedule->self->wall_ms - ready_ms_of(pending), 0),
+                  slow_ms = condition_pause_ms(waited_ms);
+    return jobs_definition(schedule->jobs, job)->when.count
+               ? slow_ms
+               : MIN_OF(SLOT_MS + waited_ms / 8, (int64_t)CONDITION_POLL_MS_MIN);
+}
+
+uint64_t probe_next_ms(const struct schedule *schedule, const struct job *job,
+                       const struct jobs_pending *pending)
+{
+    const uint64_t now_ms = schedule->self->now_ms;
+    return MIN_OF(timer_next_second_ms(now_ms),
+                  job->probes ? now_ms + (uint64_t)pause_ms(schedule, job, pending) : UINT64_MAX);
+}
+
 // Returns true if the attempt has conditions, may move, and has the time to.
 static bool may_search(const struct schedule *schedule, const struct job *job,
                        const struct jobs_pending *pending)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (!definition->when.count || job->ownership.role != OWNER_STATE_OWNER || job->spec.is_per_node ||
-        job->spec.is_service || job->spec.fanout_kind == SPREAD_TASKS)
+    if (!(definition->when.count || placement_is_any(job)) || job->ownership.role != OWNER_STATE_OWNER ||
+        job->spec.is_per_node || job->spec.is_service || job->spec.fanout_kind == SPREAD_TASKS)
         return false;
     const int64_t ready_ms = ready_ms_of(pending), limit_ms = admission_wait_ms(definition);
     const int64_t span_ms = MIN_OF(limit_ms ? limit_ms : SEARCH_MS,
@@ -124,7 +150,9 @@ static bool ask(struct schedule *schedule, struct job *job, const struct jobs_pe
         (probe->state == PROBE_HOLDS && llabs(wall_ms - probe->at_ms) > FRESH_MS))
         probe = put_probe(job,
                           (struct probe){*node, PROBE_ASKED, .at_ms = MAX_OF(wall_ms, ready_ms_of(pending))});
-    if (probe->state == PROBE_ASKED && llabs(wall_ms - probe->sent_ms) >= RESEND_MS) {
+    if (probe->state == PROBE_ASKED &&
+        llabs(wall_ms - probe->sent_ms) >=
+            MIN_OF(pause_ms(schedule, job, pending), (int64_t)CONDITION_POLL_MS_MIN) / 2) {
         struct remote_dispatch_item item = {.claim = remote_dispatch_new_claim(schedule, job, pending, node)};
         probe->sent_ms = wall_ms;
         remote_dispatch_send_message(schedule, job, &item, MESSAGE_DISPATCH_PROBE);
@@ -141,9 +169,8 @@ static bool await_next_round(struct schedule *schedule, struct job *job, const s
         *node = self->id; // condition_hold() goes on
         return true;
     }
-    if (self->wall_ms >=
-        find_probe(job, node)->at_ms + condition_pause_ms(self->wall_ms - ready_ms_of(pending)))
-        end_round(job);
+    if (self->wall_ms >= find_probe(job, node)->at_ms + pause_ms(schedule, job, pending))
+        job->probes->count = 0;
     return !jobs_definition(schedule->jobs, job)->wait_limit_ms;
 }
 
@@ -153,6 +180,10 @@ bool probe_steer(struct schedule *schedule, struct job *job, const struct jobs_p
     struct node_id other;
     if (!may_search(schedule, job, pending))
         return true;
+    const struct self *self = schedule->self;
+    if (lacks_slot(schedule, job) && !has_failed(schedule, find_probe(job, &self->id), pending) &&
+        find_next(schedule, job, pending, self->id, &other))
+        put_probe(job, (struct probe){self->id, PROBE_FAILS, .at_ms = self->wall_ms});
     if (has_failed(schedule, find_probe(job, node), pending)) {
         if (!find_next(schedule, job, pending, *node, node))
             return await_next_round(schedule, job, pending, node);
@@ -177,12 +208,12 @@ bool probe_on_refusal(struct schedule *schedule, struct job *job, const struct j
     return false;
 }
 
-void probe_on_answer(struct schedule *schedule, struct job *job, const struct message_dispatch *answer)
+void probe_on_answer(struct schedule *schedule, struct job *job, const struct message_dispatch *reply)
 {
-    struct probe *probe = find_probe(job, &answer->claim.executor);
+    struct probe *probe = find_probe(job, &reply->claim.executor);
     if (!probe || probe->state != PROBE_ASKED)
         return;
-    probe->state = answer->kind == MESSAGE_DISPATCH_HOLDS ? PROBE_HOLDS : PROBE_FAILS;
+    probe->state = reply->kind == MESSAGE_DISPATCH_HOLDS ? PROBE_HOLDS : PROBE_FAILS;
     probe->at_ms = MAX_OF(probe->at_ms, schedule->self->wall_ms);
     for (size_t i = 0; i < job->pending.count; i++)
         job->pending.items[i].parked_until_ms = 0;
@@ -225,10 +256,21 @@ static void poll_runner(void *context, struct timeout *timer)
                     poll_runner, schedule);
 }
 
-void probe_on_request(struct schedule *schedule, const struct message_dispatch *request)
+static void answer(struct schedule *schedule, struct message_dispatch message, bool do_hold)
+{
+    message.kind = do_hold ? MESSAGE_DISPATCH_HOLDS : MESSAGE_DISPATCH_FAILS;
+    LINKS_SEND(schedule->net, &message.claim.epoch.node, MESSAGE_DISPATCH, message_dispatch_encode, &message);
+}
+
+void probe_on_request(struct schedule *schedule, const struct job *job,
+                      const struct message_dispatch *request)
 {
     struct probe_requests *requests = &schedule->probes;
     struct self *self = schedule->self;
+    if (lacks_slot(schedule, job) || !jobs_definition(schedule->jobs, job)->when.count) {
+        answer(schedule, *request, !lacks_slot(schedule, job));
+        return;
+    }
     for (size_t i = 0; i < requests->count; i++)
         if (strcmp(requests->items[i].message.claim.occurrence.job, request->claim.occurrence.job) == 0)
             return;
@@ -244,8 +286,6 @@ void probe_on_frame(struct schedule *schedule, const struct frame *frame)
     struct probe_request *request = FIND_BY(requests->items, requests->count, message.claim.run, &frame->run);
     if (!request)
         return;
-    request->message.kind = frame->ok ? MESSAGE_DISPATCH_HOLDS : MESSAGE_DISPATCH_FAILS;
-    LINKS_SEND(schedule->net, &request->message.claim.epoch.node, MESSAGE_DISPATCH, message_dispatch_encode,
-               &request->message);
+    answer(schedule, request->message, frame->ok);
     SORTED_REMOVE(requests->items, requests->count, (size_t)(request - requests->items));
 }

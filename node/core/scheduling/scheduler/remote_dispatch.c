@@ -172,7 +172,8 @@ bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job
     request.unreachable_count = schedule->remote.unreachable_count;
     if (!placement_choose(schedule->jobs, job, &request, ret_node))
         return false;
-    reserve_slot(schedule, ret_node);
+    if (!job->probes) // the choice is repeated until a node has said yes
+        reserve_slot(schedule, ret_node);
     return true;
 }
 

@@ -363,7 +363,7 @@ static void park(struct schedule *schedule, struct job *job, struct jobs_pending
     jobs_leave_queue(schedule->jobs, job, pending);
     pending->cause = FRAME_QUEUED;
     pending->parked_for = (uint16_t)why;
-    pending->parked_until_ms = timer_next_second_ms(schedule->self->now_ms);
+    pending->parked_until_ms = probe_next_ms(schedule, job, pending);
 }
 
 // Parks an attempt for the poison-job guard. Returns false after closing a due time that is not to be caught
