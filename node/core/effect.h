@@ -166,7 +166,7 @@ enum effect_query_kind {
     EFFECT_QUERY_DELIVERY_ID,
     // Returns one list: the packed chunk of `job` whose hash is `cause`, not verified. It is empty only if no
     // such chunk was stored.  The chunks that the key `target` has attached
-    // to other jobs count too. Those of the attachments whose hashes are in `ids` do not.
+    // to other jobs count too.
     EFFECT_QUERY_CHUNK,
     // Returns one list: the enum effect_content_state of the content `cause` of `job` as a byte, and for each
     // hash in `ids` a byte that says whether that chunk is stored for it.
@@ -240,9 +240,11 @@ struct effect_query {
     bool failed;     // return only finished due times that never succeeded
     // First return a list row that says where the history ends (ledger/history_end.h), if any was pruned
     bool wants_end;
-    struct node_id collector; // for EFFECT_QUERY_CHUNK: unless zero, no files that another node has collected
-    bool is_any_job;          // for EFFECT_QUERY_CHUNK
-    bool is_collected;        // for EFFECT_QUERY_CHUNK: only a part of files that a result of the job names
+    // For EFFECT_QUERY_CHUNK: of the job's files, only those whose hashes are in `ids`, and with the next
+    // what its runs have collected
+    bool is_for_worker, takes_collected;
+    bool is_any_job;     // for EFFECT_QUERY_CHUNK
+    bool omits_payloads; // for EFFECT_QUERY_CHUNK
     bool
         skips_digests; // for EFFECT_QUERY_DIGESTS: find only the start of the history, and report it as empty
 };

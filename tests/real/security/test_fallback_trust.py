@@ -95,6 +95,7 @@ class FallbackTrust(fleet_case.FleetCase):
         self.node.run("run", "app", "--wait")
         self.node.stop()
         private = store_files.execute(self.node, "SELECT hash, size FROM content_use")
+        store_files.execute(self.node, f"UPDATE content_use SET executor = x'{kiosk.status()['id']}'")  # as if it had named them
         self.node.start()
         path.write_text("public")
         self.node.run("set", "app", "--node", "kiosk", "--attach", str(path))

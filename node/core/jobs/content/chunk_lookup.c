@@ -182,7 +182,8 @@ static bool ask_holder(struct contents *contents, struct chunk_lookup *lookup, b
     if (definition)
         owner_rank(contents->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < rank.count; i++)
-        if (worker_may_know_files(contents->jobs, &rank.nodes[i], job->name, &lookup->request->whole) &&
+        if ((lookup->request->is_payload ||
+             worker_may_know_files(contents->jobs, &rank.nodes[i], job->name, &lookup->request->whole)) &&
             ask(contents, lookup, &rank.nodes[i], spares_metered))
             return true;
     const char *gateways = definition ? definition->webhook.gateways : NULL;

@@ -134,17 +134,20 @@ static void start_read(struct contents *contents, const struct node_id *from, st
                                        .detail = base_copy(&want, sizeof want)});
 }
 
-// Returns a query for the job's chunks that `node` may get. It points into `hidden`.
+// Returns a query for the job's chunks that `node` may get. It points into `own`. A worker can name any hash
+// in a result, so it gets not even its own collected files back.
 static struct effect_query limit_query(const struct jobs *jobs, const struct node_id *node, const char *job,
-                                       struct buffer *hidden)
+                                       struct buffer *own)
 {
     struct effect_query query = {.kind = EFFECT_QUERY_CHUNK,
-                                 .is_collected = worker_only_takes_files(jobs, node, job)};
-    hidden->size = 0;
-    worker_list_hidden_files(jobs, node, job, hidden);
-    query.ids = buffer_view(hidden);
-    if (fleet_is_worker(jobs->fleet, node) && !worker_takes_files(jobs, node, job))
-        query.collector = *node;
+                                 .is_for_worker = fleet_is_worker(jobs->fleet, node)};
+    if (!query.is_for_worker)
+        return query;
+    own->size = 0;
+    worker_list_attachments(jobs, node, job, own);
+    query.ids = buffer_view(own);
+    query.takes_collected = worker_takes_files(jobs, node, job);
+    query.omits_payloads = worker_only_takes_files(jobs, node, job);
     return query;
 }
 
@@ -153,13 +156,13 @@ bool chunk_server_on_want(struct contents *contents, const struct node_id *from,
     struct chunk_wants wants;
     if (!chunk_wants_decode(body, &wants))
         return false;
-    CLEANUP(buffer_deinit) struct buffer hidden = {0};
+    CLEANUP(buffer_deinit) struct buffer own = {0};
     struct effect_query query = {0};
     for (size_t i = 0; i < wants.count; i++) {
         if (!i || strcmp(wants.items[i].job, wants.items[i - 1].job) != 0)
-            query = limit_query(contents->jobs, from, wants.items[i].job, &hidden);
+            query = limit_query(contents->jobs, from, wants.items[i].job, &own);
         query.cause = wants.items[i].hash;
-        if (query.is_collected ||
+        if (query.omits_payloads ||
             worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, wants.items[i].job))
             start_read(contents, from, (struct want){.message = wants.items[i]}, query);
     }

@@ -111,38 +111,30 @@ static bool takes_content(const struct definition *taker, const char *job)
            (definition_has_each(taker) && strcmp(taker->each.job, job) == 0);
 }
 
-static bool has_hash(const struct buffer *list, const struct hash *hash)
-{
-    for (size_t at = 0; at < list->size; at += HASH_SIZE)
-        if (memcmp(list->data + at, hash, HASH_SIZE) == 0)
-            return true;
-    return false;
-}
-
-void worker_list_hidden_files(const struct jobs *jobs, const struct node_id *node, const char *job,
-                              struct buffer *out)
+void worker_list_attachments(const struct jobs *jobs, const struct node_id *node, const char *job,
+                             struct buffer *out)
 {
     const struct directory_node *worker = directory_find(&jobs->self->directory, node);
-    const struct table_job *row = worker && worker->is_worker ? jobs_row(jobs, job) : NULL;
-    CLEANUP(buffer_deinit) struct buffer own = {0}, others = {0};
+    const struct table_job *row = worker ? jobs_row(jobs, job) : NULL;
     for (const struct table_record *record = row ? row->records : NULL; record; record = record->next) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         const struct definition version = table_record_as_definition(record, &arena);
-        if (version.files.attached.size_bytes)
-            buffer_add(directory_node_is_selected(worker, &version) ? &own : &others,
-                       &version.files.attached.hash, HASH_SIZE);
+        if (version.files.attached.size_bytes && directory_node_is_selected(worker, &version))
+            buffer_add(out, &version.files.attached.hash, HASH_SIZE);
     }
-    for (size_t at = 0; at < others.size; at += HASH_SIZE)
-        if (!has_hash(&own, (const struct hash *)(others.data + at)))
-            buffer_add(out, others.data + at, HASH_SIZE);
 }
 
 bool worker_may_know_files(const struct jobs *jobs, const struct node_id *node, const char *job,
                            const struct hash *content)
 {
-    CLEANUP(buffer_deinit) struct buffer hidden = {0};
-    worker_list_hidden_files(jobs, node, job, &hidden);
-    return !has_hash(&hidden, content);
+    CLEANUP(buffer_deinit) struct buffer own = {0};
+    if (!fleet_is_worker(jobs->fleet, node))
+        return true;
+    worker_list_attachments(jobs, node, job, &own);
+    for (size_t at = 0; at < own.size; at += HASH_SIZE)
+        if (memcmp(own.data + at, content, HASH_SIZE) == 0)
+            return true;
+    return false;
 }
 
 bool worker_only_takes_files(const struct jobs *jobs, const struct node_id *node, const char *job)

@@ -29,11 +29,11 @@ bool worker_may_be_asked(const struct jobs *jobs, const struct node_id *node, ui
 // are pinned to it. It never gets another node's output.
 bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_t type, struct bytes record);
 
-// Appends to `out` the hashes of the job's attachments that `node` must not get, if it is a worker: those of
-// the stored versions that do not select it.
-void worker_list_hidden_files(const struct jobs *jobs, const struct node_id *node, const char *job,
-                              struct buffer *out);
-// Returns true if the content is not among them. Otherwise the node must not even learn its hash.
+// Appends to `out` the hashes of the attachments of the job's stored versions that select `node`.
+void worker_list_attachments(const struct jobs *jobs, const struct node_id *node, const char *job,
+                             struct buffer *out);
+// Returns true if the content is among them, or `node` is a peer. Otherwise it is asked only if it has
+// offered the content.
 bool worker_may_know_files(const struct jobs *jobs, const struct node_id *node, const char *job,
                            const struct hash *content);
 // Returns true if `node` may run a job that takes the collected files or lists of `job`.
