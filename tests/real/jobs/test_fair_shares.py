@@ -90,6 +90,13 @@ class Shares(fleet_case.FleetCase):
                       *(f"--env=V{i}={'x' * 1000}" for i in range(25)), "--", "true")
         self.expect("key guest", "runs per second")
 
+    def test_so_does_the_review_of_a_large_service(self):
+        self.start()
+        self.node.run("key", "grant", "guest", "--triggers", "4")
+        self.node.run("add", "lab/app", *self.guest, *fleet.USER, "--restart", "always", "--where", "no=where",
+                      *(f"--env=V{i}={'x' * 1000}" for i in range(25)), "--", "true")
+        self.expect("key guest", "runs per second")
+
     def test_waiting_tasks(self):
         self.start()
         node = self.node

@@ -90,6 +90,13 @@ static void begin(const struct self *self, struct job_rollout *rollout, struct r
 
 struct job_rollout *rollout_follow(struct jobs *jobs, struct job *job)
 {
+    const bool is_current =
+        job->row && job->rollout && hash_equal(&job->rollout->current.id, &job->spec.definition_id);
+    return is_current ? job->rollout : rollout_refresh(jobs, job);
+}
+
+struct job_rollout *rollout_refresh(struct jobs *jobs, struct job *job)
+{
     struct self *self = jobs->self;
     struct job_rollout *rollout = job->rollout;
     const uint64_t generation = self->table.generation + self->directory.generation;
@@ -213,7 +220,7 @@ void rollout_load(struct jobs *jobs, const char *key, struct bytes value)
     rollout->announced = stored.outcome;
     rollout->written_serial = rollout->record.serial;
     rollout->generation = 0;
-    rollout_follow(jobs, job);
+    rollout_refresh(jobs, job);
 }
 
 // --- the version to run ---

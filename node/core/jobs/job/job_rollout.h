@@ -83,9 +83,12 @@ struct job_rollout {
     int64_t problem_ms; // Unix time from which it is reported
 };
 
-// Creates, updates or deletes job->rollout to match the job table, and returns it. Cheap if nothing has
-// changed.
+// Creates, updates or deletes job->rollout to match the job table, and returns it. Cheap unless the job has a
+// new version.
 struct job_rollout *rollout_follow(struct jobs *jobs, struct job *job);
+// Also follows the fallback, secrets, keys and labels. That decodes both versions after any change of the
+// tables.
+struct job_rollout *rollout_refresh(struct jobs *jobs, struct job *job);
 void rollout_free(struct job *job); // the caller stops the timer
 void rollout_load(struct jobs *jobs, const char *key, struct bytes value);
 // Queues a write if the record's serial has risen. Returns true if all changes are durable.

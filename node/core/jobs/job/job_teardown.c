@@ -64,7 +64,7 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
            !job->pending.queued_count);
     assert(jobs->by_index[job->index] == job);
     witness_forget(jobs, job);
-    rollout_follow(jobs, job);
+    rollout_refresh(jobs, job);
     SORTED_REMOVE(jobs->items, jobs->count, at);
     jobs->by_index[job->index] = NULL;
     jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);

@@ -106,7 +106,8 @@ struct control_rollout rollout_reply_build(const struct schedule *schedule, cons
 {
     // A new secret may have begun another rollout since the last review.
     const struct job_rollout *rollout =
-        job->rollout ? rollout_follow(schedule->jobs, jobs_find(schedule->jobs, job->name)) : NULL;
+        job->rollout && lists_nodes ? rollout_refresh(schedule->jobs, jobs_find(schedule->jobs, job->name))
+                                    : job->rollout;
     if (!rollout || job->spec.is_quarantined)
         return (struct control_rollout){0};
     struct control_rollout reply = {.is_proven = rollout->record.is_proven,

@@ -167,7 +167,7 @@ const char *trial_find_stop_reason(const struct schedule *schedule, struct job *
 
 void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run)
 {
-    struct job_rollout *rollout = rollout_follow(schedule->jobs, job);
+    struct job_rollout *rollout = rollout_refresh(schedule->jobs, job);
     if (!rollout || !run_version_is_of_schedule(job, &run->key))
         return;
     const struct rollout_version *version = job->spec.is_ensured

@@ -41,7 +41,7 @@ static void wake_soon(struct schedule *schedule, struct job *job)
 
 void rollouts_on_job(struct schedule *schedule, struct job *job)
 {
-    if (rollout_follow(schedule->jobs, job))
+    if (rollout_refresh(schedule->jobs, job))
         wake(schedule, job, schedule->self->now_ms);
 }
 
@@ -234,6 +234,20 @@ static void act_as_peer(struct schedule *schedule, struct job *job, bool is_firs
     wake(schedule, job, next_ms);
 }
 
+// A review decodes the job's versions, so large ones count towards the pace of their key. A key that is
+// beyond it has a random sample reviewed, so that none of its jobs starves.
+static bool is_within_pace(struct self *self, const struct job *job)
+{
+    enum { RUN_BYTES = 1024, SAMPLE_BYTES = 256 };
+    const struct table_record *fallback = table_job_last_good(job->row);
+    const size_t size = (job->row->active ? job->row->active->size : 0) + (fallback ? fallback->size : 0);
+    if (table_shares_must_wait(&self->table.shares, &self->authority, &job->spec.signer, NULL))
+        return random_below(&self->random, size + 1) < SAMPLE_BYTES;
+    if (size >= RUN_BYTES)
+        table_shares_add_runs(&self->table.shares, &self->authority, &job->spec.signer, size / RUN_BYTES);
+    return true;
+}
+
 static void review(void *context, struct timeout *timer)
 {
     struct schedule *schedule = context;
@@ -245,9 +259,8 @@ static void review(void *context, struct timeout *timer)
     timer_start_lazy(&self->timers, timer,
                      timer_next_second_ms(self->now_ms + fleet_scan_pause_ms(schedule->fleet)), review,
                      schedule);
-    if (!self->is_ready)
+    if (!self->is_ready || !is_within_pace(self, job) || !rollout_refresh(schedule->jobs, job))
         return;
-
     fetch_fallback(schedule, job);
     struct node_id arbiter = {0};
     const bool has_arbiter = find_arbiter(schedule, job, &arbiter);
