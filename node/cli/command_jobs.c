@@ -186,7 +186,8 @@ static const struct command_option *exec_option(size_t index)
         "shell,script,user,directory,env,env-file,secret,secret-file,workers,when,"
         "rolling,canary,rolling-wait,max-failures,grace,background,privileges,memory-limit,cpu-limit,"
         "process-limit,nice,ionice,cpus,priority,demand,retry,retry-delay,success-codes,output-limit,"
-        "attach,exclude,attach-ignored,collect,kill-mode,kill-signal,check,check-within";
+        "attach,exclude,attach-ignored,collect,kill-mode,kill-signal,check,check-within,finally,finally-"
+        "within";
     static struct job_keys_subset subset = {.names = NAMES};
     return job_keys_subset_option(&subset, index);
 }

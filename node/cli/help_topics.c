@@ -90,6 +90,8 @@ static const struct command_option VARIABLES[] = {
      .help = "with --demand gpu=N: the run's own GPUs, like 0,2; also the default of CUDA_VISIBLE_DEVICES"},
     {"KATYDID_BATCH", .help = "with `katydid submit`: the name of the batch"},
     {"KATYDID_TASK", .help = "with `katydid submit`: the number of this task, starting at 1"},
+    {"KATYDID_OUTCOME",
+     .help = "for --finally: how the command ended: ok, failed, timeout, cancelled or lost"},
     {"KATYDID_FENCE",
      .help = "with --at-most-once: the fencing token, a number that is higher for a later run or attempt"},
     {"KATYDID_EVENT", .help = "the event, as NAMESPACE/NAME"},

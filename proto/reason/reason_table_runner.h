@@ -326,6 +326,8 @@
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
     ROW(CHECK_FAILED, OTHER, "its check did not succeed within {limit:duration} ({cause:reason})") \
     ROW(CHECK_UNFINISHED, OTHER, "its check had not succeeded yet") \
+    ROW(FINALLY_FAILED, OTHER, "its --finally command failed ({cause:reason})") \
+    ROW(WAITS_FOR_FINALLY, OTHER, "the --finally command of a lost run") \
     ROW(TRY_KILLED, OTHER, "the last try was still running") \
     ROW(FILES_UNREACHABLE, OTHER, "no reachable node has all of the files") \
     ROW(FILES_MISSING, OTHER, "no node has the files any more|; attach or collect them again") \

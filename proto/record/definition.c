@@ -300,6 +300,11 @@ bool definition_needs_kill_settings(const struct definition *definition)
            definition->kill_signal != DEFINITION_KILL_SIGNAL_TERM;
 }
 
+static bool needs_rollouts_tag(const struct definition *definition)
+{
+    return definition_needs_rollouts(definition) || definition->finally;
+}
+
 static bool is_serial_chain(const struct definition *definition)
 {
     return definition->is_serial_chain;
@@ -323,7 +328,7 @@ static const struct {
                      {FEATURES_PARAMETERS, definition_needs_parameters},
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_TREES, definition_needs_trees},
-                     {FEATURES_ROLLOUTS, definition_needs_rollouts},
+                     {FEATURES_ROLLOUTS, needs_rollouts_tag},
                      {FEATURES_EACH, definition_has_each},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},
@@ -433,13 +438,13 @@ static void definition_check(struct codec *codec, void *out)
 #define SIZE(number, member, max)             CODEC_COUNTER(number, struct definition, member),
 #define NAME(number, member, max)             CODEC_NAME_OR_EMPTY(number, struct definition, member),
 #define USER(number, member, max)             CODEC_WORD(number, struct definition, member),
-#define TEXT(number, member, max)             CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
-#define PATH(number, member, max)             TEXT(number, member, max)
+#define TEXT(number, member, max)             CODEC_TEXT_OR_NULL(number, struct definition, member, max),
+#define PATH(number, member, max)             TEXT(number, member, LIMIT_TEXT_SIZE_MAX)
 #define WORD(number, member, max)             SPAN(number, member, max)
 #define COUNT(number, member, max)            SPAN(number, member, max)
 #define LEVEL(number, member, max)            SPAN(number, member, (max) + 1)
 #define MILLI(number, member, max)            SPAN(number, member, max)
-#define LIST(number, member, max)             TEXT(number, member, max)
+#define LIST(number, member, max)             TEXT(number, member, LIMIT_TEXT_SIZE_MAX)
 #define OPTION_ROW(number, kind, member, max) kind(number, member, max)
 
 static const struct codec_field FIELDS[] = {

@@ -74,6 +74,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_EXPECT_MS_NONE      LIMIT_PERIOD_MS_MAX // stands for `expect_within: none`
 #define DEFINITION_GRACE_MS_DEFAULT    10000LL
 #define DEFINITION_CHECK_MS_DEFAULT    30000LL
+#define DEFINITION_FINALLY_MS_DEFAULT  60000LL
 #define DEFINITION_KEEP_MS_DEFAULT     (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT   10000 // a week of a job that runs every minute
 #define DEFINITION_CATCH_UP_MS_DEFAULT (3600LL * 1000)
@@ -368,7 +369,9 @@ bool definition_needs_rollouts(const struct definition *definition); // see FEAT
 // one trigger.
 bool definition_may_fall_back(const struct definition *current, const struct definition *fallback);
 // Returns the time within which the job's `check` must succeed, with the default applied.
+const char *definition_check_line(const struct definition *definition); // NULL if its runs are not checked
 int64_t definition_check_limit_ms(const struct definition *definition);
+uint64_t definition_finally_limit_ms(const struct definition *definition); // 0 without a final command
 enum { DEFINITION_TRIAL_MS = 10 * 1000 }; // for which a new version of a service must work on a node
 // Returns the job's stream trigger, of which it has at most one, or NULL.
 const struct definition_trigger *definition_find_stream(const struct definition *definition);

@@ -93,6 +93,8 @@ enum definition_preemptible {
     FIELD(220, COUNT, rate, DEFINITION_RATE_NONE)                                                            \
     FIELD(1501, TEXT, check, LIMIT_TEXT_SIZE_MAX)                                                            \
     FIELD(1502, SPAN, check_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX)                                          \
+    FIELD(1510, TEXT, finally, LIMIT_DEFINITION_SIZE_MAX)                                                    \
+    FIELD(1511, SPAN, finally_limit_ms, 10 * 60 * 1000)                                                      \
     FIELD(151, NAME, prefer, 0)
 
 #endif

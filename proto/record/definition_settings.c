@@ -164,9 +164,23 @@ bool definition_may_fall_back(const struct definition *current, const struct def
            own.number == other.number && own.schedule_version == other.schedule_version;
 }
 
+const char *definition_check_line(const struct definition *definition)
+{
+    // A final command delays the result, so only a check shows that the service has lasted through its trial.
+    return !definition->check && definition->finally && definition_is_service(definition) ? ":"
+                                                                                          : definition->check;
+}
+
 int64_t definition_check_limit_ms(const struct definition *definition)
 {
     return definition->check_limit_ms ? (int64_t)definition->check_limit_ms : DEFINITION_CHECK_MS_DEFAULT;
+}
+
+uint64_t definition_finally_limit_ms(const struct definition *definition)
+{
+    if (!definition->finally)
+        return 0;
+    return definition->finally_limit_ms ? definition->finally_limit_ms : DEFINITION_FINALLY_MS_DEFAULT;
 }
 
 bool definition_lets_finish(const struct definition *current, const struct hash *id,

@@ -35,7 +35,7 @@ struct definition;
 #define FEATURES_CHUNK_TALLIES "chunk-tallies" // since 1.2: control_tally.chunks
 #define FEATURES_TOPICS        "topics"        // since 1.2: message_query.subscribes
 
-#define FEATURES_ROLLOUTS    "rollouts"    // since 1.2: MESSAGE_ROLLOUT, checks and stages
+#define FEATURES_ROLLOUTS    "rollouts"    // since 1.2: MESSAGE_ROLLOUT, checks, stages and `finally`
 #define FEATURES_TREES       "trees"       // since 1.2: holes and any links in archives, uploads in one pass
 #define FEATURES_CHAINS      "chains"      // since 1.2: struct ledger_pass, steps that were not reached
 #define FEATURES_TRIGGER_IDS "trigger-ids" // since 1.2: definition.trigger_ids

@@ -84,6 +84,8 @@ jobs:
     failure_pattern: error
     check: "true"
     check_within: 26s
+    finally: "true"
+    finally_within: 27s
     output_limit: 2M
     keep: {for: 9d, runs: 25}
   from-stream: {stream: "true", spread: all, script: "#!/bin/sh\necho\n", args: [a]}

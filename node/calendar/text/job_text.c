@@ -145,6 +145,8 @@ void job_text_side_commands(const struct definition *definition, struct buffer *
             buffer_add_format(out, " (check: %s)", definition->environment[i].value);
     if (definition->check)
         buffer_add_format(out, " (check: %s)", definition->check);
+    if (definition->finally)
+        buffer_add_format(out, " (finally: %s)", definition->finally);
     for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].command)
             buffer_add_format(out, " (stream: %s)", definition->triggers[i].command);

@@ -40,6 +40,16 @@ static bool check_has_check(struct job_reading *reading, const struct job_file_n
     return reading->definition->check || job_reading_fail(reading, node, "this needs `check`");
 }
 
+static bool check_has_finally(struct job_reading *reading, const struct job_file_node *node)
+{
+    return reading->definition->finally || job_reading_fail(reading, node, "this needs `finally`");
+}
+
+static void print_finally(struct buffer *out, const void *record)
+{
+    yaml_writer_lines(out, ((const struct definition *)record)->finally);
+}
+
 static void print_shell(struct buffer *out, const void *record)
 {
     yaml_writer_lines(out, ((const struct definition *)record)->shell);
@@ -586,6 +596,12 @@ const struct job_key job_keys[] = {
     {"check_within", NULL, PLAIN(check_limit_ms),
      OPTION("check-within", "DUR", "how long to keep trying --check", .default_text = "30s"),
      .check = check_has_check},
+    {"finally", NULL, PLAIN(finally),
+     OPTION("finally", "LINE", "run this /bin/sh command line on the same node after every attempt, however it "
+            "ended"), .print = print_finally},
+    {"finally_within", NULL, PLAIN(finally_limit_ms),
+     OPTION("finally-within", "DUR", "the time limit of --finally", .default_text = "1m"),
+     .check = check_has_finally},
 
     {"output_limit", NULL, PLAIN(output_limit_bytes),
      OPTION("output-limit", "SIZE", "how much output to keep per run; the middle of longer output is dropped",

@@ -262,7 +262,7 @@ int demand_check_among(struct session *session, const struct definition *definit
                        struct demand_nodes *nodes)
 {
     if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition) &&
-        !definition_has_files(definition) && !definition->is_serial_chain &&
+        !definition_has_files(definition) && !definition->is_serial_chain && !definition->finally &&
         !definition_needs_rollouts(definition) && !job_change_has_releases(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));

@@ -29,7 +29,7 @@ void check_charge(const struct check *check, struct rate_limit *limit)
 bool check_may_skip_sync(const struct check *check)
 {
     const struct definition *definition = &check->definition;
-    if (!hash_is_zero(&check->start->cause_record) || check->start->attempt > 1 ||
+    if (!hash_is_zero(&check->start->cause_record) || check->start->attempt > 1 || definition->finally ||
         definition->guarantee == DEFINITION_AT_MOST_ONCE ||
         definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
         definition->busy == DEFINITION_BUSY_ALLOW ||

@@ -99,7 +99,8 @@ int64_t check_wall_ms(const struct check *check)
 static int64_t earlier_attempts_ms(const struct check *check)
 {
     const struct definition *definition = &check->definition;
-    int64_t limit_ms = definition_time_limit_ms(definition);
+    int64_t limit_ms =
+        definition_time_limit_ms(definition) + (int64_t)definition_finally_limit_ms(definition);
     int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
     const unsigned last = MIN_OF((unsigned)check->start->attempt, retry_attempts_allowed(definition));

@@ -321,6 +321,7 @@ size_t policy_list_variable_rules(const struct policy *policy, const struct defi
                 (struct env_file_rule){policy->path, policy->lines[i].pattern, policy->lines[i].allows};
     AUTO_FREE char *command = join_command(definition);
     if (needs_exception(policy, command) || shell_needs_exception(policy, definition->check) ||
+        shell_needs_exception(policy, definition->finally) ||
         shell_needs_exception(policy, conditions_command(&definition->when)) ||
         shell_needs_exception(policy, stream_command(definition)))
         out[count++] = (struct env_file_rule){policy->path, "*", false};
@@ -363,7 +364,7 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
                                : !allows(policy, definition, ret_reason))
         return false;
     const char *const lines[] = {conditions_command(&definition->when), stream_command(definition),
-                                 definition->check};
+                                 definition->check, definition->finally};
     struct definition further = *definition;
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         further.shell = lines[i];

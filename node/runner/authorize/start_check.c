@@ -91,6 +91,10 @@ static struct hash hash_command(const struct definition *definition)
         hasher_add_text(&hasher, "check");
         add_optional_text(&hasher, definition->check);
     }
+    if (definition->finally) {
+        hasher_add_text(&hasher, "finally");
+        add_optional_text(&hasher, definition->finally);
+    }
     return hasher_finish(&hasher);
 }
 
@@ -397,7 +401,7 @@ static int verify_key_slots(struct check *check)
     const uint32_t limit = permission_find_scope(&check->context->verified->authority, signer)->slots;
     uint32_t count = 0;
     for (size_t i = 0; limit && i < processes->count; i++)
-        count += processes->items[i]->state != PROCESSES_ENDED &&
+        count += processes->items[i]->state != PROCESSES_ENDED && !processes->items[i]->is_final &&
                  node_id_equal(&processes->items[i]->authority.definer, signer);
     return limit && count >= limit ? check_deny(check, REASON_KEY_SLOT_LIMIT, limit) : 0;
 }

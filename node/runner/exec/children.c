@@ -149,6 +149,14 @@ void children_guard_legacy(struct children *children)
     }
 }
 
+void children_wire_authority(struct wire *wire, struct run_authority *member)
+{
+    supervisor_wire_text(wire, member->job, sizeof member->job);
+    WIRE_BYTES(wire, member->definer.b);
+    WIRE_BYTES(wire, member->requester.b);
+    WIRE_BYTES(wire, member->command.b);
+}
+
 bool children_is_starting(const struct children_entry *entry)
 {
     return entry && entry->report.phase == SUPERVISOR_STARTING;

@@ -50,6 +50,8 @@ struct run_authority {
     uint64_t stop_at_ms;      // monotonic; set while `definer` is invalid and the job may yet be adopted
 };
 
+void children_wire_authority(struct wire *wire, struct run_authority *member); // without `stop_at_ms`
+
 struct children_legacy { // what a command from 1.0.0 has instead of a supervisor; 0 means none
     int lifeline[2];     // owned; a pipe whose closing kills the command (O_ASYNC, F_SETSIG)
     pid_t guard;         // kills the rest of its set if the runner dies

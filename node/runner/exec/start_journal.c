@@ -16,6 +16,7 @@ enum entry_kind {
     ENTRY_STARTED,
     // An entry of the replay guard. Payload: key, start time, and ranges {first task, last task, attempt}.
     ENTRY_GUARD,
+    ENTRY_PLAN, // payload: id, plan
 };
 
 enum { SPACE_RETRY_MS = 1000, ERROR_RETRY_MS = 60 * 1000 }; // least time between compactions that fail
@@ -206,6 +207,11 @@ static void load_entry(void *context, struct bytes payload)
         struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
         if (open)
             remove_open(journal, open);
+    } else if (kind == ENTRY_PLAN) {
+        struct run_id id;
+        reader_copy(reader, id.b, sizeof id.b);
+        if (!reader->failed && !find_open(journal, &id))
+            buffer_add(&get_open(journal, &id)->entry, payload.data, payload.size);
     } else if (kind == ENTRY_GUARD) {
         load_guard(journal, reader);
     } else if (kind == ENTRY_OLD_GUARD || kind == ENTRY_OLD_GUARD_SCHEDULED) {
@@ -300,6 +306,8 @@ static void report_leftovers(struct journal *journal, journal_leftover_fn *repor
 {
     for (size_t i = 0; i < journal->open_count; i++) {
         struct bytes entry = buffer_view(&journal->open[i]->entry);
+        if (entry.data[0] == ENTRY_PLAN)
+            continue;
         struct started started = {0};
         bool is_valid = entry.data[0] == ENTRY_ENDED ? read_ended(entry, &started.leftover.frame)
                                                      : read_started(entry, &started);
@@ -376,6 +384,34 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     buffer_add_u8(&out, ENTRY_ACKNOWLEDGED);
     buffer_add(&out, run->b, sizeof run->b);
     append_log_append_buffered(&journal->log, buffer_view(&out));
+}
+
+int journal_add_plan(struct journal *journal, const struct run_id *id, struct bytes plan)
+{
+    if (1 + sizeof id->b + plan.size > APPEND_LOG_ENTRY_SIZE_MAX)
+        return -E2BIG;
+    struct journal_open_run *open = get_open(journal, id);
+    buffer_clear(&open->entry);
+    buffer_add_u8(&open->entry, ENTRY_PLAN);
+    buffer_add(&open->entry, id->b, sizeof id->b);
+    buffer_add(&open->entry, plan.data, plan.size);
+    int r = append_log_append(&journal->log, buffer_view(&open->entry));
+    if (r != 0)
+        remove_open(journal, open);
+    return r;
+}
+
+struct bytes journal_find_plan(const struct journal *journal, const struct run_id *id)
+{
+    const struct journal_open_run *open = find_open(journal, id);
+    if (!open || open->entry.data[0] != ENTRY_PLAN)
+        return (struct bytes){0};
+    return bytes_of(open->entry.data + 1 + sizeof id->b, open->entry.size - 1 - sizeof id->b);
+}
+
+struct run_id journal_open_id(const struct journal *journal, size_t index)
+{
+    return journal->open[index]->run;
 }
 
 bool journal_compact_if_large(struct journal *journal, int64_t wall_ms)

@@ -50,6 +50,12 @@ int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
 // journal entry or sync: if a crash loses it, the result is merely reported again.
 void journal_acknowledge(struct journal *journal, const struct run_id *run);
 
+// Keeps the plan of a final command (loop/final_command.c) until `id`, which is no run's, is acknowledged.
+int journal_add_plan(struct journal *journal, const struct run_id *id, struct bytes plan) WARN_UNUSED;
+struct bytes journal_find_plan(const struct journal *journal,
+                               const struct run_id *id);                    // empty if there is none
+struct run_id journal_open_id(const struct journal *journal, size_t index); // of a run or plan in `open`
+
 // Forgets the started runs whose due times are after `wall_ms`, so that they can run again after a fast clock
 // has been set back. An attacker cannot use this to repeat runs, because the runner never starts a run before
 // it is due by the local clock.

@@ -21,12 +21,12 @@ static void close_pipes(struct processes_run *run)
 
 bool processes_has_result(const struct processes_run *run)
 {
-    return run->state == PROCESSES_ENDED && !run->child && !processes_is_finishing(run);
+    return run->state == PROCESSES_ENDED && !run->child && !run->final_log && !processes_is_finishing(run);
 }
 
 bool processes_is_finishing(const struct processes_run *run)
 {
-    return run->state == PROCESSES_ENDED && run->files.task.words.size;
+    return run->state == PROCESSES_ENDED && !run->final_log && run->files.task.words.size;
 }
 
 bool processes_is_checking(const struct processes_run *run)
@@ -49,7 +49,8 @@ static bool has_failed_check(const struct processes_run *run)
 bool processes_is_busy(const struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->child || processes_is_finishing(processes->items[i]))
+        if (processes->items[i]->child || processes->items[i]->final_log ||
+            processes_is_finishing(processes->items[i]))
             return true;
     return false;
 }
@@ -71,6 +72,8 @@ static void run_free(struct processes_run *run)
     masker_free(run->masker);
     close_pipes(run);
     close_values_file(run);
+    if (run->final_log)
+        close(run->final_log);
     buffer_deinit(&run->values);
     free(run);
 }

@@ -108,6 +108,10 @@ struct processes_run {
     struct replay_guard_key replay_key; // zero unless the run has begun while the node was not aside
     struct files_supply supply;
     struct processes_files files;
+    // See loop/final_command.c:
+    bool is_final; // this is the final command of another run, and is never reported
+    int final_log; // owned; a write end of `errors` until the run's final command has ended, otherwise 0
+    uint64_t final_limit_ms;
     // Private to supervised_processes.c and processes_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic

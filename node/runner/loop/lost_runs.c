@@ -92,6 +92,7 @@ void runner_end_leftovers(struct runner *runner)
                                                      : REASON_CONST(MACHINE_RESTARTED));
         start_ended(runner, run);
     }
+    final_command_resume(runner);
     if (lost)
         process_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
                     lost == 1 ? " was" : "s were");

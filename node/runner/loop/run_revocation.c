@@ -82,7 +82,7 @@ static bool adopt(const struct check_context *context, struct run_authority *aut
 static void stop(struct runner *runner, struct processes_run *run, const struct reason *reason,
                  uint64_t now_ms)
 {
-    if (run->state == PROCESSES_RUNNING)
+    if (run->state == PROCESSES_RUNNING || run->is_final)
         reason_copy(run->frame.reason, sizeof run->frame.reason, reason->packed);
     processes_signal(&runner->processes, run, FRAME_TERM, PROCESSES_CANCELLED, now_ms);
     run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + GRACE_MS_MAX);
@@ -98,7 +98,7 @@ static void check_run(struct runner *runner, const struct check_context *context
     }
     const bool is_valid =
         !is_invalid(context, &authority->definer, &reason) && !is_denied(runner, context, run, &reason);
-    if (is_valid || adopt(context, authority, &run->job)) {
+    if (is_valid || adopt(context, authority, run->is_final ? NULL : &run->job)) {
         authority->stop_at_ms = 0;
         return;
     }
@@ -109,6 +109,20 @@ static void check_run(struct runner *runner, const struct check_context *context
     else // The network process answers with the job's current definition, too.
         child_send(&runner->child,
                    &(struct frame){.kind = FRAME_NEED, .record = run->frame.start.definition});
+}
+
+int run_revocation_check(struct check *check, struct run_authority *authority)
+{
+    const struct check_context *context = check->context;
+    if (is_invalid(context, &authority->requester, &check->reason))
+        return CHECK_DENIED;
+    if (!is_invalid(context, &authority->definer, &check->reason) || adopt(context, authority, NULL))
+        return 0;
+    const struct rollback_entry *latest = rollback_find_job(&context->verified->rollback, authority->job);
+    if (!authority->stop_at_ms)
+        authority->stop_at_ms = context->now_ms + ADOPTION_WAIT_MS;
+    return latest && context->now_ms < authority->stop_at_ms ? check_need(check, &latest->definition.by.id)
+                                                             : CHECK_DENIED;
 }
 
 static bool is_revoked(const struct check_context *context, const struct node_id *signer)

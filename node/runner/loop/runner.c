@@ -276,6 +276,7 @@ static void close_all(struct runner *runner)
     account_cache_deinit(&runner->accounts);
     policy_deinit(&runner->policies[0]);
     policy_deinit(&runner->policies[1]);
+    free(runner->finals);
     free(runner->answers);
     agent_dir_close(&runner->dir);
     stop_watchdog_step("running exit handlers");
@@ -283,7 +284,7 @@ static void close_all(struct runner *runner)
 
 // --- running -----------------------------------------------------------------
 
-// Signals all runs, and returns the time in ms until the last grace period ends.
+// Signals all runs, and returns the time in ms until the last grace period or final command ends.
 static uint64_t stop_runs(struct runner *runner, enum frame_signal signal)
 {
     const uint64_t now_ms = clock_now_ms();
@@ -294,7 +295,7 @@ static uint64_t stop_runs(struct runner *runner, enum frame_signal signal)
         if (run->state != PROCESSES_STOPPING)
             continue;
         run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + RUNNER_GRACE_MS_MAX);
-        last_ms = MAX_OF(last_ms, run->deadline_ms);
+        last_ms = MAX_OF(last_ms, run->deadline_ms + run->final_limit_ms);
     }
     return last_ms - now_ms;
 }
@@ -537,6 +538,7 @@ static void tick(struct runner *runner)
         condition_commands_tick(&runner->conditions, now_ms);
         preflight_tick(&runner->preflight, now_ms);
         staged_tick(&runner->staged);
+        final_command_tick(runner);
         finish_files_tick(runner);
         if (resolver_has_changed(runner->resolver))
             runner_update_addresses(runner);

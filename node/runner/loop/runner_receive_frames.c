@@ -177,7 +177,7 @@ static void on_ended_ack(struct runner *runner, const struct frame *frame)
     const struct run_id *ids = frame_acknowledged(frame, &count);
     for (size_t i = 0; i < count; i++) {
         struct processes_run *run = processes_find(&runner->processes, &ids[i]);
-        if (!run || run->state != PROCESSES_ENDED || processes_is_finishing(run))
+        if (!run || run->state != PROCESSES_ENDED || run->final_log || processes_is_finishing(run))
             continue;
         processes_remove(&runner->processes, run);
         journal_acknowledge(&runner->journal, &ids[i]);

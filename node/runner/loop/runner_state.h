@@ -1,8 +1,8 @@
 // runner_state.h - the state of the runner's main loop, private to this folder.
 //
 // Calls between these files go one way:
-//    runner -> lost_runs, run_revocation, runner_streams, runner_watches -> runner_receive_frames
-//           -> start*, finish_files -> durable_start -> runner_send_frames
+//    runner -> lost_runs, runner_streams, runner_watches -> runner_receive_frames
+//           -> start*, final_command, finish_files -> run_revocation, durable_start -> runner_send_frames
 #ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
@@ -66,6 +66,8 @@ struct runner {
     struct rate_limit rate_limit;
     struct ballot_box ballots;
     struct processes processes;
+    struct final_command *finals; // owned; those that are due or running
+    size_t final_count, final_capacity;
     struct children children;
     struct watchers watchers;
     struct streams streams;
@@ -149,6 +151,19 @@ void runner_update_streams(struct runner *runner, uint64_t now_ms);
 // Stops the runs of revoked and expired keys, and what is no longer permitted (run_revocation.c). Call once a
 // second.
 void run_revocation_tick(struct runner *runner);
+// Checks that the keys of an ended run may start one more command. Returns 0, CHECK_DENIED, or CHECK_NEED
+// while the job may yet be adopted.
+int run_revocation_check(struct check *check, struct run_authority *authority) WARN_UNUSED;
+
+// Journals the plan of a run's final command (final_command.c). Returns 0 or -errno.
+int final_command_plan(struct runner *runner, const struct check *check,
+                       const struct environment *environment, struct processes_run *run, int log) WARN_UNUSED;
+// Runs the final command of a run that has ended, if it has one, and then calls finish_files_begin().
+void final_command_begin(struct runner *runner, struct processes_run *run);
+void final_command_on_change(struct runner *runner, struct processes_run *final);
+void final_command_resume(struct runner *runner); // takes over those that an earlier runner has left due
+void final_command_tick(struct runner *runner);   // call once a second
+bool final_command_holds_back(const struct runner *runner, const char *job); // that of a lost run is not over
 
 // Steps of the start gate (struct gate_host); `context` is the runner.
 // Has the run's files staged (start_files.c). A run whose files cannot be had may start, and then fails.

@@ -75,7 +75,7 @@ static struct bytes sealed_input_of(const struct check *check, struct arena *are
 
 static struct spawn_check plan_check(const struct definition *definition, const struct processes_run *run)
 {
-    struct spawn_check plan = {.line = definition->check,
+    struct spawn_check plan = {.line = definition_check_line(definition),
                                .limit_ms = (uint64_t)definition_check_limit_ms(definition),
                                .is_beside = run->kind == PROCESSES_SERVICE,
                                .after_codes = run->success_codes,
@@ -144,6 +144,11 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
     run->child = children_prepare(&runner->children, &run->id, &request, pipes,
                                   (struct children_owner){start_on_change, runner});
+    const int r = final_command_plan(runner, check, &environment, run, pipes->errors[1]);
+    if (r != 0) {
+        frame_add_reason(&run->frame, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
+        processes_signal(&runner->processes, run, FRAME_KILL, PROCESSES_NOT_STOPPED, clock_now_ms());
+    }
     durable_start_add(runner, check, run);
     environment_deinit(&environment);
 }
@@ -186,7 +191,8 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                .result.list_tag = check->list_tag};
     if (run.kind == PROCESSES_SERVICE)
         run.frame.record = service_digest(definition);
-    run.has_check = definition->check && (run.kind != PROCESSES_SERVICE || check->start->is_trial);
+    run.has_check =
+        definition_check_line(definition) && (run.kind != PROCESSES_SERVICE || check->start->is_trial);
     run.has_success_codes = definition->success_codes &&
                             number_list_parse(definition->success_codes, UINT8_MAX, &run.success_codes);
     return run;
@@ -269,9 +275,14 @@ void start_on_change(void *context, const struct children_entry *child)
 {
     struct runner *runner = context;
     struct processes_run *run = processes_find(&runner->processes, &child->run);
+    if (run->is_final) {
+        final_command_on_change(runner, run);
+        return;
+    }
     const bool is_over = processes_update(&runner->processes, run, clock_now_ms());
     // Report the start first, because that message carries the output pipes.
-    if (is_over && child->report.pid && (run->files.task.words.size || !processes_close_silent(run)))
+    if (is_over && (child->report.pid || (run->final_log && !run->is_held)) &&
+        (run->files.task.words.size || !processes_close_silent(run)))
         runner_report_started(runner, run);
     if (is_over)
         processes_end(&runner->processes, run, clock_wall_ms(), clock_now_ms());
@@ -279,7 +290,7 @@ void start_on_change(void *context, const struct children_entry *child)
         runner_report_checked(runner, run);
     processes_end_output(run);
     if (is_over)
-        finish_files_begin(runner, run);
+        final_command_begin(runner, run);
     else
         runner_report_result(runner, run);
 }

@@ -73,6 +73,10 @@ static bool may_lack_env_file(const struct check *check)
 
 static uint8_t check_conditions(struct runner *runner, struct check *check)
 {
+    if (final_command_holds_back(runner, check->occurrence.job)) {
+        check->reason = reason_make(REASON_WAITS_FOR_FINALLY);
+        return FRAME_RULE_PENDING;
+    }
     if (check->is_user_pending) {
         check->reason = reason_make(check->user_error, check->user.name);
         return FRAME_RULE_PENDING;

@@ -119,7 +119,8 @@ static void rescue_runs(void)
     alarm(RESCUE_S);
     for (size_t i = 0; i < processes->count; i++) {
         struct processes_run *run = processes->items[i];
-        if (run->frame.pid && (is_running(run->child) || processes_is_finishing(run)))
+        if (run->frame.pid &&
+            (is_running(run->child) || processes_is_finishing(run) || (run->final_log && !run->child)))
             processes->items[count++] = run;
     }
     processes->count = count;

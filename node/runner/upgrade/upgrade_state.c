@@ -95,14 +95,6 @@ static void masker(struct wire *wire, struct masker **member)
         *member = masker_decode(&wire->reader);
 }
 
-static void authority(struct wire *wire, struct run_authority *member)
-{
-    supervisor_wire_text(wire, member->job, sizeof member->job);
-    WIRE_BYTES(wire, member->definer.b);
-    WIRE_BYTES(wire, member->requester.b);
-    WIRE_BYTES(wire, member->command.b);
-}
-
 // The members of a child that format 1 lacks. Returns false if they are absent.
 static bool supervision(struct wire *wire, struct children_entry *child)
 {
@@ -117,7 +109,7 @@ static bool supervision(struct wire *wire, struct children_entry *child)
     WIRE_NUMBER(wire, child->legacy.forwarders[1], 4);
     WIRE_NUMBER(wire, child->legacy.guard, 4);
     WIRE_NUMBER(wire, child->start_ticks, 8);
-    authority(wire, &child->authority);
+    children_wire_authority(wire, &child->authority);
     supervisor_wire_report(wire, &child->report);
     wire_check(wire, !children_is_starting(child));
     return true;
@@ -163,7 +155,7 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
     WIRE_NUMBER(wire, run->values_file, 4);
-    authority(wire, &run->authority);
+    children_wire_authority(wire, &run->authority);
     WIRE_NUMBER(wire, child->legacy.forwarders[0], 4);
     wire_bool(wire, &child->report.is_output_incomplete);
     WIRE_BYTES(wire, run->receipt.b);
@@ -182,6 +174,11 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     }
     if (wire->out || wire->reader.rest.size)
         wire_bool(wire, &run->has_check);
+    if (wire->out || wire->reader.rest.size) {
+        wire_bool(wire, &run->is_final);
+        WIRE_NUMBER(wire, run->final_log, 4);
+        WIRE_NUMBER(wire, run->final_limit_ms, 8);
+    }
     return true;
 }
 
@@ -493,7 +490,7 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
     }
     for (size_t i = 0; i < state->processes->count; i++) {
         const struct processes_run *run = state->processes->items[i];
-        const int ends[] = {run->output, run->errors, run->values_file, run->supply.socket};
+        const int ends[] = {run->output, run->errors, run->values_file, run->supply.socket, run->final_log};
         keep_open(ends, COUNT_OF(ends), is_kept);
         keep_child(run->child, is_kept);
     }

@@ -155,7 +155,9 @@ int64_t chain_graph_patience_ms(const struct jobs *jobs, const struct job *job)
     const struct definition *definition = jobs_definition(jobs, job);
     if (job->spec.is_per_node)
         return job->spec.has_dependencies ? completions_window_ms(jobs, job) : INT64_MAX;
-    return definition->node[0] ? definition_time_limit_ms(definition) + STOP_MS : INT64_MAX;
+    return definition->node[0] ? definition_time_limit_ms(definition) +
+                                     (int64_t)definition_finally_limit_ms(definition) + STOP_MS
+                               : INT64_MAX;
 }
 
 const char *chain_graph_find_old_node(const struct jobs *jobs)

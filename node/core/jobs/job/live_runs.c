@@ -94,7 +94,8 @@ void live_runs_update(struct jobs *jobs, struct job *job, const struct node_id *
 static uint64_t stop_ms(const struct jobs *jobs, const struct job *job)
 {
     const uint64_t grace_ms = jobs_definition(jobs, job)->grace_ms;
-    return (grace_ms ? grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT) + PROBLEM_DELAY_MS;
+    return (grace_ms ? grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
+           definition_finally_limit_ms(jobs_definition(jobs, job)) + PROBLEM_DELAY_MS;
 }
 
 // Returns true for a worker's copy of a removed service. No claim proves it, so it counts for one grace
@@ -224,7 +225,7 @@ static const struct live_run *find_halted_update(const struct jobs *jobs, const 
                           *next = live_runs_find_oldest(jobs, job, LIVE_RUN_OUTDATED);
     const uint64_t turn_ms =
         MAX_OF(jobs_definition(jobs, job)->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
-        DEFINITION_TRIAL_MS + PROBLEM_DELAY_MS;
+        definition_finally_limit_ms(jobs_definition(jobs, job)) + DEFINITION_TRIAL_MS + PROBLEM_DELAY_MS;
     if (!next || !updating || jobs->self->now_ms - updating->changed_ms < turn_ms)
         return NULL;
     *ret = reason_make(REASON_SERVICE_UPDATE_HALTED, fleet_node_name(jobs->fleet, &updating->report.node),

@@ -168,7 +168,8 @@ static struct reason explain_node(const struct schedule *schedule, const struct 
 static int64_t trial_limit_ms(const struct definition *definition)
 {
     return (int64_t)MAX_OF(definition->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
-           DEFINITION_TRIAL_MS + (definition->check ? 2 * definition_check_limit_ms(definition) : 0);
+           (int64_t)definition_finally_limit_ms(definition) + DEFINITION_TRIAL_MS +
+           (definition->check ? 2 * definition_check_limit_ms(definition) : 0);
 }
 
 // A failure that holds up no other node, and has no rollback, is left to the job's own health.

@@ -239,7 +239,7 @@ static uint64_t review_service(struct schedule *schedule, struct job *job, struc
         return UINT64_MAX;
     note_version(schedule, job, &rollout->current);
     if (rollout->own.phase == ROLLOUT_COMMITTED ||
-        (jobs_definition(schedule->jobs, job)->check && !run->is_checked))
+        (definition_check_line(jobs_definition(schedule->jobs, job)) && !run->is_checked))
         return UINT64_MAX;
     const uint64_t trial_ms = rollout->own.phase == ROLLOUT_FAILED ? SERVICES_STABLE_MS : DEFINITION_TRIAL_MS;
     const uint64_t uptime_ms = runs_uptime_ms(schedule->runs, run);

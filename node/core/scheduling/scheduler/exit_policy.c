@@ -120,7 +120,7 @@ static void check_output(struct run *run)
     bool is_ok = run->ended.result.status == LEDGER_OK;
     const enum reason_code code = reason_code(run->ended.reason);
     if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED || code == REASON_CHECK_FAILED ||
-        collection_failure_find(run->ended.reason))
+        collection_failure_find(run->ended.reason) || reason_find(run->ended.reason, REASON_FINALLY_FAILED))
         return;
     if (log_has_match(&run->log, LOG_FAILURE))
         set_result(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));
