@@ -64,7 +64,8 @@ class Systemd(Imports):
         self.timer("words", f'Environment="A=1 2" B=x\nExecStart={SHOW} "a b" c\\sd * \\\n# gone\n $A ${{A}} $$B \\; >')
         self.timer(
             "steps", f"WorkingDirectory=/usr\nUMask=027\nExecStartPre=-/bin/false\nExecStart=pwd ; sh -c umask\n"
-            f"EnvironmentFile={secrets}\nExecStart={SHOW} ${{WORD}} *\nExecStart=false\nExecStartPost=echo never")
+            f"EnvironmentFile={secrets}\nExecStart={SHOW} ${{WORD}} *\nExecStart=false\nExecStartPost=echo never\n"
+            f"ExecStopPost={SHOW} ${{WORD}} $SERVICE_RESULT")
         self.timer("dump-db@", "Environment=A=file B=file\nExecStart=/bin/false\n[Unit]\nConditionPathExists=/none",
                    enabled_as="dump-db@srv-x")
         self.write("lib/dump-db@.service.d/1.conf", "[Service]\nEnvironment=B=hidden\n")
@@ -77,7 +78,7 @@ class Systemd(Imports):
         self.node.start()
         self.node.run("apply", "-", stdin=text)
         self.assertEqual(self.output("one.timer.words"), "[a b][c d][*][1][2][1 2][$B][;][>]")
-        self.assertEqual(self.output("one.timer.steps", fleet.FAILED), "/usr\n0027\n[not for all][*]")
+        self.assertEqual(self.output("one.timer.steps", fleet.FAILED), "/usr\n0027\n[not for all][*][not for all][exit-code]")
         self.assertEqual(self.output("one.timer.dump-db-srv-x"), "[srv-x][/srv/x][prefix][file]")
         self.node.run("run", "one.timer.unmet", "--wait", status=None)
         self.assertEqual([run["outcome"] for run in self.node.runs("one.timer.unmet")], ["skipped"])
@@ -237,7 +238,7 @@ items:
               resources: {limits: {cpu: 500m}}
 ---
 {"kind": "CronJob", "spec": {"schedule": "@daily",
- "jobTemplate": {"spec": {"template": {"spec": {"containers": [{"image": "x"}]}}}}}}
+ "jobTemplate": {"spec": {"template": {"spec": {"containers": [{"name": "x"}]}}}}}}
 ---
 kind: CronJob
 spec: {suspend: true}
@@ -261,11 +262,14 @@ class Others(Imports):
         answer = self.node.run("import", "kubernetes", "-", "--user", ME, stdin=CRONJOBS, status=fleet.PARTIAL)
         self.assert_contains(answer.stdout, 'cron: "0 3 1,3,5,7,9,11,13,15,17,19,21,23,25,27,29,31 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
                          "cpu_limit: 0.5", "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox",
-                         "line 18: volumes", "no `command` is set", "it is suspended")
+                         "line 18: volumes", "neither `command` nor `image`", "it is suspended")
         self.assert_contains(answer.stderr, "1 job, 4 not carried over", "kubectl -n shop patch cronjob report")
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout)
         self.assertEqual(self.output("one.shop.cronjob.report"), "[a b][$(B)][$(NONE)]")
+        bare = CRONJOBS.replace('command: [printf, "[%s]"]', "")
+        self.assert_contains(self.node.run("import", "kubernetes", "-", "--user", ME, stdin=bare, status=fleet.PARTIAL).stdout,
+                             "--env A=a", "--cpus 0.5 -- docker.io/busybox", "rm -f katydid-$KATYDID_RUN")
         doubling = CRONJOBS.replace("{name: B,", '{name: A, value: "$(A)$(A)"}, ' * 60 + "{name: B,")
         self.assertIn("not a valid job",
                       self.node.run("import", "kubernetes", "-", "--user", ME, stdin=doubling, status=fleet.PARTIAL).stdout)

@@ -101,7 +101,6 @@ static void set_policies(struct import_result_job *job, const struct job_file_no
     definition->retry_delay_ms = definition->retry_times ? BACKOFF_MS : 0;
     definition->retry_growth_milli = definition->retry_times ? 2000 : 0;
     definition->on_lost = DEFINITION_ON_LOST_RERUN;
-    definition->privileges = DEFINITION_PRIVILEGES_FIXED;
     report_dropped_keys(job, spec,
                         "schedule timeZone suspend concurrencyPolicy startingDeadlineSeconds jobTemplate "
                         "successfulJobsHistoryLimit failedJobsHistoryLimit");
@@ -194,10 +193,10 @@ static const char *set_command(struct import_result_job *job, const struct job_f
     const struct job_file_node *command = job_file_find(container, "command"),
                                *arguments = job_file_find(container, "args");
     size_t first_count = count_of(command), count = first_count + count_of(arguments);
-    if (!first_count)
-        return arena_text_format(job->arena,
-                                 "no `command` is set: the entrypoint is defined by the image, %s",
-                                 text_of(container, "image", "which is missing"));
+    if (command && command->kind != JOB_FILE_LIST)
+        return "`command` must be a list";
+    if (!first_count && !*text_of(container, "image", ""))
+        return "neither `command` nor `image` is set";
     const char **argv = arena_alloc(job->arena, count, sizeof *argv);
     for (size_t i = 0; i < count; i++) {
         const struct job_file_node *word =
@@ -227,6 +226,47 @@ static void set_limits(struct import_result_job *job, const struct job_file_node
     report_dropped_keys(job, limits, "memory cpu");
 }
 
+// Names the registry that Kubernetes assumes, because podman assumes none.
+static const char *qualify_image(struct arena *arena, const char *image)
+{
+    const size_t size = strcspn(image, "/");
+    const bool has_registry =
+        image[size] && (strcspn(image, ".:") < size || text_starts_with(image, "localhost/"));
+    return has_registry ? image : arena_text_format(arena, "docker.io/%s", image);
+}
+
+// Moves the job's arguments, variables, directory and limits into a container of `image`.
+static void run_in_container(struct import_result_job *job, const char *image)
+{
+    static const char ENGINE[] = "\"$(command -v podman || echo docker)\"";
+    struct definition *definition = &job->definition;
+    struct arena *arena = job->arena;
+    struct buffer out = {0};
+    buffer_add_format(&out, "exec %s run --rm --name katydid-$KATYDID_RUN", ENGINE);
+    for (size_t i = 0; i < definition->environment_count; i++)
+        buffer_add_format(&out, " --env %s=%s", arena_text_quote(arena, definition->environment[i].key),
+                          arena_text_quote(arena, definition->environment[i].value));
+    for (size_t i = 0; i < definition->secret_count; i++)
+        buffer_add_format(&out, " --env %s", arena_text_quote(arena, definition->secrets[i].variable));
+    if (definition->directory)
+        buffer_add_format(&out, " --workdir %s", arena_text_quote(arena, definition->directory));
+    if (definition->memory_limit_bytes)
+        buffer_add_format(&out, " --memory %llu", (unsigned long long)definition->memory_limit_bytes);
+    if (definition->cpu_limit_milli)
+        buffer_add_format(&out, " --cpus %g", definition->cpu_limit_milli / 1000.0);
+    buffer_add_format(&out, " -- %s", arena_text_quote(arena, qualify_image(arena, image)));
+    for (size_t i = 0; i < definition->argument_count; i++)
+        buffer_add_format(&out, " %s", arena_text_quote(arena, definition->argv[i]));
+    definition->shell = arena_text_from_buffer(arena, &out);
+    definition->finally = arena_text_format(arena, "%s rm -f katydid-$KATYDID_RUN", ENGINE);
+    definition->argument_count = definition->environment_count = 0;
+    definition->memory_limit_bytes = definition->cpu_limit_milli = 0;
+    definition->directory = NULL;
+    if (strcmp(definition->user, "root") != 0) // rootless podman needs newuidmap
+        definition->privileges = DEFINITION_PRIVILEGES_GAIN;
+    import_result_note(job, "the node needs podman or docker, and access to the image's registry");
+}
+
 static const char *set_pod(struct import_result_job *job, const char *space, const struct job_file_node *pod)
 {
     const struct job_file_node *containers = job_file_find(pod, "containers");
@@ -236,13 +276,18 @@ static const char *set_pod(struct import_result_job *job, const char *space, con
     const char *why = set_variables(job, space, container);
     if (why || (why = set_command(job, container)) || (why = check_secret_references(job)))
         return why;
-    import_result_note_dropped(job, "the image %s: the command runs directly on the host and sees its files",
-                               text_of(container, "image", "(none)"));
     job->definition.directory = text_of(container, "workingDir", NULL);
     job->definition.time_limit_ms =
         span_ms_of(job, pod, "activeDeadlineSeconds", DEFINITION_TIME_LIMIT_MS_NONE);
     job->definition.grace_ms = span_ms_of(job, pod, "terminationGracePeriodSeconds", GRACE_MS_DEFAULT);
     set_limits(job, job_file_find(job_file_find(container, "resources"), "limits"));
+    job->definition.privileges = DEFINITION_PRIVILEGES_FIXED;
+    if (count_of(job_file_find(container, "command")))
+        import_result_note_dropped(job,
+                                   "the image %s: the command runs directly on the host and sees its files",
+                                   text_of(container, "image", "(none)"));
+    else
+        run_in_container(job, text_of(container, "image", ""));
     report_dropped_keys(
         job, container,
         "name image imagePullPolicy command args env workingDir resources terminationMessagePath "

@@ -3,8 +3,8 @@
 // The schedule is fully preserved: time zone, concurrency policy, deadlines and retries. From the pod, the
 // importer uses the single container's `command`, `args`, literal environment variables, working directory
 // and resource limits. The command runs directly on the host. The image, volumes and everything else
-// are reported as dropped. A CronJob that is suspended, relies on its image's entrypoint or takes a variable
-// from the cluster is skipped. Source: the batch/v1 API reference.
+// are reported as dropped. Without a `command`, podman or docker runs the image. A CronJob that is suspended
+// or takes a variable from the cluster is skipped. Source: the batch/v1 API reference.
 #ifndef NODE_CLI_IMPORT_KUBERNETES_CRONJOB_H
 #define NODE_CLI_IMPORT_KUBERNETES_CRONJOB_H
 

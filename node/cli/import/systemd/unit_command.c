@@ -12,6 +12,8 @@
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
+enum { FINALLY_MS_MAX = 10 * 60 * 1000 }; // of the key `finally_within`
+
 struct line {
     const char *key;
     const char *prefixes; // the special characters (any of "-+!:@") that precede the command in the unit
@@ -30,7 +32,8 @@ struct script {
     bool has_files; // true if the service has EnvironmentFile=, which may override any variable at run time
     struct line *lines; // owned
     size_t count, capacity;
-    size_t size_bytes; // total size of the lines read so far
+    size_t start_count; // the lines after these are from ExecStopPost=
+    size_t size_bytes;  // total size of the lines read so far
 };
 
 // ---- variables ----
@@ -255,7 +258,23 @@ static const char *switch_to_root(const struct script *script)
     return user;
 }
 
-// Sets the job's command to a shell script. Returns NULL, or an error message.
+static void set_finally(const struct script *script, const char *user, struct bytes preamble)
+{
+    struct buffer out = {0};
+    buffer_add(&out, preamble.data, preamble.size);
+    buffer_add_text(&out, "case $KATYDID_OUTCOME in ok|cancelled) SERVICE_RESULT=success ;; "
+                          "timeout) SERVICE_RESULT=timeout ;; *) SERVICE_RESULT=exit-code ;; esac\n"
+                          "export SERVICE_RESULT\n");
+    for (size_t i = script->start_count; i < script->count; i++)
+        add_line(script, &script->lines[i], user, &out);
+    struct definition *definition = &script->job->definition;
+    definition->finally = arena_text_from_buffer(script->arena, &out);
+    definition->finally_limit_ms = MIN_OF(definition->grace_ms, (uint64_t)FINALLY_MS_MAX);
+    if (strstr(definition->finally, "EXIT_CODE") || strstr(definition->finally, "EXIT_STATUS"))
+        import_result_note_dropped(script->job, "ExecStopPost= gets neither $EXIT_CODE nor $EXIT_STATUS");
+}
+
+// Sets the job's commands to shell scripts. Returns NULL, or an error message.
 static const char *write_shell(const struct script *script, const char *first)
 {
     struct buffer out = {0};
@@ -263,7 +282,9 @@ static const char *write_shell(const struct script *script, const char *first)
     buffer_add_text(&out, "set -ef\n");
     buffer_add_text(&out, first ? first : "");
     const char *why = environment_file_add_readers(script->job, script->service, &out);
-    for (size_t i = 0; i < script->count; i++)
+    if (script->count > script->start_count)
+        set_finally(script, user, buffer_view(&out));
+    for (size_t i = 0; i < script->start_count; i++)
         add_line(script, &script->lines[i], user, &out);
     script->job->definition.shell = arena_text_from_buffer(script->arena, &out);
     return why;
@@ -294,6 +315,9 @@ const char *unit_command_set(struct import_result_job *job, struct unit_file *se
                           : arena_text_format(script.arena, "%s has no ExecStart=", service->name);
     for (size_t i = 0; i < COUNT_OF(KEYS) && !why; i++)
         why = read_lines(&script, KEYS[i]);
+    script.start_count = script.count;
+    if (!why)
+        why = read_lines(&script, "ExecStopPost");
     if (!why)
         why = write_command(&script, first);
     for (size_t i = 0; i < script.count; i++)
