@@ -15,25 +15,6 @@ static void send_answer(struct runner *runner, const struct verified_answer *ans
     child_send(&runner->child, &frame);
 }
 
-struct check_context runner_context(struct runner *runner)
-{
-    return (struct check_context){.verified = &runner->verified,
-                                  .boot = runner->boot,
-                                  .zones = &runner->zones,
-                                  .replay_guard = &runner->journal.guard,
-                                  .rate_limit = &runner->rate_limit,
-                                  .processes = &runner->processes,
-                                  .watchers = &runner->watchers,
-                                  .line_key = &runner->streams.key,
-                                  .policies = {&runner->policies[0], &runner->policies[1]},
-                                  .accounts = &runner->accounts,
-                                  .refusal = runner->refusal[0] ? runner->refusal : NULL,
-                                  .wall_ms = clock_wall_ms(),
-                                  .now_ms = clock_now_ms(),
-                                  .boottime_ns = clock_boottime_ns(),
-                                  .starts = &runner->start_limiter};
-}
-
 static struct check_context context_of(void *runner)
 {
     return runner_context(runner);
