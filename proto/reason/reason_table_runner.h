@@ -402,6 +402,9 @@
         "killed {process}, which the command left running; --background keep lets it continue") \
     ROW(PROCESS_SURVIVED, OTHER, \
         "{process} survived SIGKILL and may still be running|; check the node for a hung file system or device") \
+    ROW(KILL_NOT_PERMITTED, OTHER, \
+        "{process} is still running: the agent has no permission to kill another user's process|; " \
+        "run the agent as root, and use --user instead of sudo") \
     ROW(OUTPUT_INCOMPLETE, OTHER, \
         "the output may be incomplete: the process that forwards it was stuck or killed") \
     ROW(MEMORY_LIMIT, MEMORY_LIMIT, "killed: memory limit {limit}") \

@@ -9,9 +9,11 @@
 #define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
 
 // Lists of words, each between blanks
-#define MAIL_PROGRAMS  " sendmail mail mailx s-nail mutt "
-#define KNOWN_PROGRAMS MAIL_PROGRAMS "sudo su doas pkexec crontab at fusermount fusermount3 "
-#define PREFIX_WORDS   " if then elif else while until do ! { exec command env time nice nohup "
+#define MAIL_PROGRAMS     " sendmail mail mailx s-nail mutt "
+#define ROOTLESS_PROGRAMS " podman podman-compose buildah "
+#define KNOWN_PROGRAMS                                                                                       \
+    MAIL_PROGRAMS ROOTLESS_PROGRAMS "sudo su doas pkexec crontab at fusermount fusermount3 "
+#define PREFIX_WORDS " if then elif else while until do ! { exec command env time nice nohup "
 
 enum {
     SCRIPT_SIZE_MAX = 16 * 1024,
@@ -58,11 +60,15 @@ IN_CHILD static bool examine(struct search *search, const char *program)
     return true;
 }
 
-// Examines a program and, for a mail program, the helpers that queue its mail. Returns true if search->path
-// is left at an ordinary executable file.
+// Examines a program and the helpers that queue its mail or map its container's users. Returns true if
+// search->path is left at an ordinary executable file.
 IN_CHILD static bool examine_with_helpers(struct search *search, const char *program)
 {
     const bool exists = examine(search, program);
+    if (exists && is_listed(name_of(program), ROOTLESS_PROGRAMS)) {
+        (void)examine(search, "newuidmap");
+        return false;
+    }
     if (!exists || !is_listed(name_of(program), MAIL_PROGRAMS))
         return exists && !search->is_found;
     (void)examine(search, "/usr/sbin/sendmail");

@@ -3,8 +3,8 @@
 // Under no_new_privs such a program runs without its privileges, and the kernel does not report that. Some
 // then fail obscurely, and some succeed uselessly: nullmailer queues a mail that its daemon cannot read. The
 // check therefore reads the command: the programs that its command line or `-c` script starts, the well-known
-// ones (sudo, mail, ...) in the first 16 KiB of a script that it starts, and the helpers of mail programs. It
-// is a heuristic that misses programs started in other ways.
+// ones (sudo, mail, ...) in the first 16 KiB of a script that it starts, and the helpers of mail programs and
+// podman. It is a heuristic that misses programs started in other ways.
 #ifndef NODE_RUNNER_EXEC_SET_ID_CHECK_H
 #define NODE_RUNNER_EXEC_SET_ID_CHECK_H
 

@@ -1,5 +1,6 @@
 #include "node/runner/exec/supervised_processes.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -370,11 +371,16 @@ static void explain_restrictions(struct processes_run *run, bool has_survivor)
 static bool explain_survivor(struct processes_run *run)
 {
     const struct process_set set = children_set_of(run->child);
-    char name[PROCESS_SET_NAME_SIZE];
-    if (run->state != PROCESSES_KILLED || run->child->report.is_idle || process_set_is_empty(&set, name))
+    struct process_set_list list = {0};
+    if (run->state != PROCESSES_KILLED || run->child->report.is_idle || !process_set_find_more(&set, &list))
         return false;
+    char *name = list.items[0].name;
+    const bool is_denied = kill(list.items[0].pid, 0) != 0 && errno == EPERM;
     name[masker_apply(run->masker, name, strlen(name))] = '\0';
-    frame_add_reason(&run->frame, reason_make(REASON_PROCESS_SURVIVED, name).packed);
+    frame_add_reason(
+        &run->frame,
+        reason_make(is_denied ? REASON_KILL_NOT_PERMITTED : REASON_PROCESS_SURVIVED, name).packed);
+    free(list.items);
     return true;
 }
 

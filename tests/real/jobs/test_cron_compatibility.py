@@ -61,6 +61,11 @@ class CronCompatibility(fleet_case.FleetCase):
             node.run("run", f"job{number}", "--wait")
             self.assertEqual(node.runs(f"job{number}")[0]["reason_clauses"] or [],
                              [{"code": "set_id_ignored", "path": program}] * is_named, command)
+        os.rename(program, helper := self.fleet.path("newuidmap"))
+        shutil.copy("/bin/false", self.fleet.path("podman"))
+        node.add("rootless", *NEVER, "--env", f"PATH={self.fleet.folder}", "--", "podman")
+        node.run("run", "rootless", "--wait", status=fleet.FAILED)
+        self.assertIn({"code": "set_id_ignored", "path": helper}, node.runs("rootless")[0]["reason_clauses"])
 
     def test_background_process_can_keep_writing_output(self):
         node = self.fleet.first_node()

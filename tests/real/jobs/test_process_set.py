@@ -2,6 +2,7 @@
 import ctypes
 import os
 import pathlib
+import shutil
 import signal
 import socket
 
@@ -167,6 +168,30 @@ class ProcessSet(fleet_case.FleetCase):
             while os.WIFSTOPPED(os.waitpid(pid, 0)[1]):
                 pass
         self.assertEqual((row["outcome"], row["reason_code"]), ("cancelled", "process_survived"))
+
+    @suite.slow
+    @needs.root
+    def test_a_run_names_a_process_that_the_agent_may_not_kill(self):
+        needs.that(not os.statvfs(self.folder).f_flag & os.ST_NOSUID, "setuid programs in the temporary folder")
+        sudo = shutil.copy(shutil.which("setpriv"), self.folder)
+        os.chown(sudo, 54321, 65534)
+        os.chmod(sudo, 0o4550)
+        node = self.fleet.node("plain")
+        node.binary, node.directory = shutil.copy(fleet.BINARY, self.folder), f"{self.folder}/plain"
+        node.prefix = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--pdeathsig=keep",
+                       "env", f"KATYDID_KEYS={self.folder}/keys"]
+        node.run("init")
+        node.start()
+        node.run("add", "other", *NEVER, "--directory", "/", "--privileges", "gain", "--grace", "1s", "--",
+                 sudo, "--reuid=54321", "sh", "-c", f"echo $$ > {self.folder}/other; exec sleep 1000")
+        node.run("run", "other")
+        pid = int(fleet.wait_until(lambda: self.lines("other"), 30, "the command runs")[0])
+        try:
+            node.run("cancel", "other")
+            row, = fleet.wait_until(lambda: node.ended("other"), 60, "the run ends")
+        finally:
+            processes.send(pid, signal.SIGKILL)
+        self.assertEqual(row["reason_code"], "kill_not_permitted")
 
     def test_a_lasting_run_gets_a_cgroup_and_needs_no_supervisor_to_end(self):
         needs.that("frozen by cgroup" in self.node.log_text(), "a writable cgroup")

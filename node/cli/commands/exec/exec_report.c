@@ -61,6 +61,7 @@ static bool has_remark(const struct exec_node *node)
     const char *reason = node->reason.packed;
     if (node->state == EXEC_OK || node->state == EXEC_CANCELLED)
         return reason_find(reason, REASON_LEFTOVER_KILLED) || reason_find(reason, REASON_PROCESS_SURVIVED) ||
+               reason_find(reason, REASON_KILL_NOT_PERMITTED) ||
                reason_find(reason, REASON_OUTPUT_INCOMPLETE);
     return reason[0] && !(has_exit_code(node) &&
                           strcmp(reason, reason_make(REASON_EXIT, node->task.exit_code, "").packed) == 0);
