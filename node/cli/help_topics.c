@@ -79,9 +79,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_TRIGGER",
      .help = "the trigger that fired, like cron */5 * * * * or event deploy; manual for a manual run"},
     {"KATYDID_OUTPUT",
-     .help =
-         "a file for KEY=value lines, at most 4 KiB, that downstream jobs read with --input, and "
-         "for the lists of --each (KEY<<END, one item per line, END); it is the inherited descriptor 100"},
+     .help = "a file for KEY=value lines, at most 4 KiB, that downstream jobs read with --input, and "
+             "for the lists of --each (KEY<<END, one item per line, END); also open as descriptor 100"},
     {"KATYDID_SHARD", .help = "with --shards N or --spread N: the number of this task, starting at 0",
      .heading = "Set for some runs"},
     {"KATYDID_SHARDS", .help = "with --shards N or --spread N: the number of tasks"},

@@ -567,7 +567,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                 struct spawn_diagnosis *ret_result)
 {
     struct child_state child = new_child(request, pipes);
-    if (!request->env_file.path && !request->secrets.count && !request->has_event_file)
+    if (!request->env_file.path && !request->secrets.count && !request->has_event_file && !pipes->values_path)
         return run_child(&child, ret_pid, ret_result);
     CLEANUP(environment_deinit) struct environment environment = {0};
     environment_init_copy(&environment, request->environment);
@@ -594,6 +594,8 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
         if (needs_memfd)
             child.event_path = (char *)(uintptr_t)environment_find(&environment, "KATYDID_EVENT_FILE");
     }
+    if (pipes->values_path)
+        environment_set(&environment, "KATYDID_OUTPUT", pipes->values_path);
     struct spawn_request complete = *request;
     complete.environment = environment.entries;
     if (environment_find(&environment, "PATH"))

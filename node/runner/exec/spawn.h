@@ -37,7 +37,8 @@
 #define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
 #define SPAWN_SCRIPT_FD   99
 #define SPAWN_SCRIPT_PATH "/proc/self/fd/99"
-// The descriptor and path of $KATYDID_OUTPUT. The number is above those that scripts and shells choose.
+// The descriptor of $KATYDID_OUTPUT, and its path without /dev/shm. The number is above those that scripts
+// and shells choose.
 #define SPAWN_VALUES_FD   100
 #define SPAWN_VALUES_PATH "/proc/self/fd/100"
 #define SPAWN_SECRET_FD   101 // the descriptor of the job's first secret, if that is a file; the others follow
@@ -84,6 +85,7 @@ struct spawn_request {
     struct output_forwarder_options forwarding; // for the supervisor
     enum definition_kill_mode kill_mode;        // likewise
     enum definition_kill_signal kill_signal;    // likewise
+    bool has_output_file;                       // likewise: the command gets $KATYDID_OUTPUT
     struct spawn_check check;                   // likewise
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)
@@ -102,7 +104,8 @@ struct spawn_diagnosis {
 struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-on-exec
     int output[2];
     int errors[2];
-    int values; // borrowed; the file that the command gets as SPAWN_VALUES_FD, or 0 for none
+    int values;              // borrowed; the file that the command gets as SPAWN_VALUES_FD, or 0 for none
+    const char *values_path; // borrowed; the value of KATYDID_OUTPUT, or NULL for none
     struct secret_files *secret_files; // borrowed; receives the secret files, if the request has any
 };
 

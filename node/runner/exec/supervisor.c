@@ -10,6 +10,7 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -43,8 +44,9 @@ struct supervision { // of one command
     pid_t forwarder; // 0 if there is none
     int sinks[2];    // write ends of the runner's pipes while there is a forwarder, otherwise -1
     struct secret_files secret_files;
-    struct masker *masker;             // owned; NULL unless the command is a run with secrets
-    int values;                        // owned; the file behind $KATYDID_OUTPUT, or 0
+    struct masker *masker; // owned; NULL unless the command is a run with secrets
+    int values;            // owned; the runner's memfd for $KATYDID_OUTPUT, or 0
+    int output_file;       // owned; $KATYDID_OUTPUT in `secret_files`; 0 if the command writes to `values`
     uint64_t report_at_ms, tick_at_ms; // monotonic, or UINT64_MAX
     unsigned tick_count;               // in this phase
     struct side_command check;
@@ -141,6 +143,38 @@ static void advance_check(struct supervision *self, uint64_t now_ms)
     }
 }
 
+// --- $KATYDID_OUTPUT ---
+
+// Copies the file for the runner. The part beyond the size limit becomes a hole, and so does a failed
+// write; either fails the run.
+static void copy_output_file(const struct supervision *self)
+{
+    struct stat status;
+    if (!self->output_file)
+        return;
+    CLEANUP(file_close_fd)
+    int current = secret_files_reopen_output(&self->secret_files);
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    const int file = current >= 0 ? current : self->output_file;
+    if (fstat(file, &status) != 0)
+        return;
+    if (status.st_size) {
+        supervisor_read_lists(file, &text);
+        (void)!file_write_at(self->values, text.data, text.size, 0);
+        sodium_memzero(text.data, text.size);
+    }
+    (void)!ftruncate(self->values, status.st_size);
+}
+
+static void close_folder(struct supervision *self)
+{
+    copy_output_file(self);
+    if (self->output_file)
+        close(self->output_file);
+    self->output_file = 0;
+    secret_files_close(&self->secret_files);
+}
+
 // --- starting ---
 
 // Commands of root and of the agent's own user control the runner anyway, and may share its pipes.
@@ -159,7 +193,8 @@ static void close_sinks(struct supervision *self)
 }
 
 // Forks the forwarder after the command, so that it does not delay the start.
-static void spawn_forwarded(struct supervision *self, const struct spawn_request *request)
+static void spawn_forwarded(struct supervision *self, const struct spawn_request *request,
+                            const struct spawn_pipes *direct)
 {
     struct supervisor_report *report = &self->report;
     struct output_forwarder forwarder = {.options = request->forwarding, .secrets = &request->secrets};
@@ -168,7 +203,8 @@ static void spawn_forwarded(struct supervision *self, const struct spawn_request
         report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
         return;
     }
-    pipes.values = self->values;
+    pipes.values = direct->values;
+    pipes.values_path = direct->values_path;
     pipes.secret_files = &self->secret_files;
     for (size_t i = 0; i < COUNT_OF(self->sinks); i++) {
         const int *ends = i ? pipes.errors : pipes.output;
@@ -192,14 +228,19 @@ static void start(struct supervision *self, const int files[SUPERVISOR_FILE_COUN
     CLEANUP(buffer_deinit) struct buffer memory = {0};
     struct supervisor_report *report = &self->report;
     const struct spawn_request *request = supervisor_read_request(files[SUPERVISOR_REQUEST], &memory);
+    const bool has_output_file = request && request->has_output_file;
+    char path[SECRET_FILES_PATH_SIZE] = SPAWN_VALUES_PATH;
+    if (has_output_file)
+        self->output_file = secret_files_add_output(&self->secret_files, request->account->user, path);
     const struct spawn_pipes direct = {.output = {-1, self->sinks[0]},
                                        .errors = {-1, self->sinks[1]},
-                                       .values = self->values,
+                                       .values = self->output_file ? self->output_file : self->values,
+                                       .values_path = has_output_file ? path : NULL,
                                        .secret_files = &self->secret_files};
     if (!request)
         report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
     else if (needs_forwarder(request, self->sinks[0]))
-        spawn_forwarded(self, request);
+        spawn_forwarded(self, request, &direct);
     else if (spawn_exec(request, &direct, &report->pid, &report->diagnosis))
         open_check(self, request, self->sinks[1]);
     if (request)
@@ -264,7 +305,7 @@ static void advance(struct supervision *self, uint64_t now_ms)
     if (report->phase == SUPERVISOR_EXITED && has_set_ended(self)) {
         report->phase = SUPERVISOR_EMPTY;
         self->tick_count = 0;
-        secret_files_close(&self->secret_files);
+        close_folder(self);
         if (self->forwarder)
             kill(self->forwarder, OUTPUT_FORWARDER_END_SIGNAL);
     }
@@ -302,6 +343,8 @@ static void send_report(struct supervision *self)
     supervisor_mask_names(&report, masker);
     if (self->check.helper && !self->check_plan.is_beside && report.phase == SUPERVISOR_EXITED)
         report.phase = SUPERVISOR_RUNNING;
+    if (report.phase == SUPERVISOR_EXITED) // with `background: keep`, the run ends here
+        copy_output_file(self);
     supervisor_wire_report(&wire, &report);
     if (masker) {
         uint8_t memory[SUPERVISOR_VALUES_SIZE];

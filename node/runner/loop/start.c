@@ -98,7 +98,6 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     start_files_describe(runner, check, &environment);
     run->files = start_files_plan(runner, check, &environment);
     run->gpus = gpu_assign(&runner->processes, &definition->demand, &environment);
-    environment_set(&environment, "KATYDID_OUTPUT", SPAWN_VALUES_PATH);
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE) {
         char fence[24];
         snprintf(fence, sizeof fence, "%lld", (long long)ballot_fence(&check->ballot.value));
@@ -135,6 +134,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         .forwarding.keeps_background = run->keeps_background && run->kind != PROCESSES_SERVICE,
         .kill_mode = definition->kill_mode,
         .kill_signal = definition->kill_signal,
+        .has_output_file = !reads_sealed(check),
         .gets_own_program = is_channel || is_built_in,
         .reports_set_id = true};
     if (definition->shell)
@@ -230,7 +230,7 @@ static void fail_run(struct runner *runner, struct processes_run *run, const cha
     start_ended(runner, processes_add(&runner->processes, run));
 }
 
-// Creates the file behind $KATYDID_OUTPUT. It is a memfd that the command inherits, so that the runner never
+// Creates the memfd into which the supervisor copies $KATYDID_OUTPUT, so that the runner never
 // opens a path that the job's user controls. Returns false and sets errno on failure.
 static bool open_values_file(struct processes_run *run)
 {

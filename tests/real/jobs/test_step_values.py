@@ -5,6 +5,7 @@ import signal
 
 import fleet
 import fleet_case
+import needs
 
 NEVER = ("--at", "in 5h")
 
@@ -76,6 +77,33 @@ class StepValues(fleet_case.FleetCase):
         user = ("--user", "nobody", "--directory", "/") if os.geteuid() == 0 else ()
         one.run("add", "wide", *NEVER, "--shards", "40", *user, "--shell", "printf 'a=%04093d\\n' 0 > $KATYDID_OUTPUT")
         self.assertEqual(one.ask("run", "wide", "--wait")["outcome"], "ok")
+
+    def values_of(self, node, job, script, *options):
+        node.run("add", job, *NEVER, "--directory", "/", *(options or fleet.USER), "--shell", "set -e; F=$KATYDID_OUTPUT; " + script)
+        node.run("run", job, "--wait")
+        return {row["name"]: row["value"] for row in node.ask("why", job)["outputs"]}
+
+    @needs.file("/dev/shm")
+    def test_the_file_needs_no_descriptor_and_ends_with_the_run(self):
+        one = self.fleet.first_node()
+        values = self.values_of(one, "edit", """echo path=$F >> $F; bash -c 'echo a=1 >&100; exec 100>&-; echo b=2 >> $0' $F
+                                                sed -i.old s/^b=2/b=3/ $F""")
+        self.assertFalse(os.path.exists(os.path.dirname(values.pop("path"))))
+        self.assertEqual(values, {"a": "1", "b": "3"})
+        for job, script in ("link", "echo a=2 > $F.2; ln -sf $F.2 $F"), ("fifo", "rm $F; mkfifo $F"), ("kept", "sleep 5 &"):
+            self.assertEqual(self.values_of(one, job, f"echo a=1 > $F; {script}", *fleet.USER, "--background", "keep"), {"a": "1"})
+
+    @needs.mounts
+    def test_another_user_can_only_write_the_file_and_needs_no_dev_shm(self):
+        one = self.fleet.first_node()
+        script = "echo a=1 > $F; if rm -f $F || touch $F.2; then exit 1; fi"
+        self.assertEqual(self.values_of(one, "usual", script + "; test $(stat -c %u $F) != 0", "--user", "nobody"), {"a": "1"})
+        prefix = one.prefix
+        for job, setup in ("missing", "-o ro"), ("full", "-o size=1 && echo > /dev/shm/full"):
+            one.stop()
+            one.prefix = [*prefix, "unshare", "--mount", "sh", "-c", f'mount -t tmpfs tmpfs /dev/shm {setup} && exec "$@"', "sh"]
+            one.start()
+            self.assertEqual(self.values_of(one, job, script, "--user", "nobody"), {"a": "1"})
 
     def test_quiet_frequent_job_passes_each_value(self):
         one = self.fleet.first_node()
