@@ -29,6 +29,11 @@ static const struct command_option INIT[] = {
 };
 
 static const struct command_option AGENT[] = {
+    {"join", "FILE",
+     .help = "if no node is set up here, first join with the token in FILE; retries until that succeeds"},
+    {"name", "NAME", .help = "with --join: the node's name, in which {serial} is the machine's serial number",
+     .default_text = "the host name"},
+    {"at", "HOST:PORT", .help = "with --join: a peer to try before the addresses in the token"},
     {"listen", "ADDR:PORT", .help = "the address to listen on", .default_text = "all addresses, port 5289",
      .is_repeatable = true},
     {"advertise", "HOST:PORT", .help = "the address at which other nodes can reach this one",

@@ -36,6 +36,23 @@ def names(node, state=None):
     return sorted(row["name"] for row in node.ask("members", status=None)["items"] if state in (None, row["state"]))
 
 
+class AgentOption(fleet_case.FleetCase):
+    def test_the_agent_waits_for_its_token_and_joins_once(self):
+        one, two, token = self.fleet.first_node("one"), self.fleet.node("two"), pathlib.Path(self.fleet.path("token"))
+        for options in ("--name", "two"), ("--join", "-"), ("--join", str(token), "--name", "a b"):
+            two.run("agent", *options, status=fleet.USAGE)
+        two.agent_options = ["--join", str(token), "--name", "two"]
+        two.start(wait=False)
+        fleet.wait_until(lambda: "token: No such file" in two.log_text(), 60, "the log says why the agent waits")
+        token.write_text(one.run("invite").stdout, encoding="ascii")
+        two.wait_ready()
+        two.run("restart")
+        two.stop()
+        token.unlink()
+        two.start()
+        fleet.wait_until(lambda: names(one, "alive") == ["one", "two"], 60, "both are online")
+
+
 class Peers(fleet_case.FleetCase):
     network_kind = network.Namespaces
 

@@ -246,9 +246,20 @@ static int read_group(const struct command_line *line, struct runner_options *op
     return COMMAND_DONE;
 }
 
+static int check_join(const struct command_line *line)
+{
+    const char *file = command_line_find(line, "join");
+    if (!file && (command_line_has(line, "name") || command_line_has(line, "at")))
+        return print_usage("--name and --at need --join");
+    if (file && strcmp(file, "-") == 0)
+        return print_usage("--join -: expected a file, because each attempt reads the token again");
+    return enrolment_check_options(line);
+}
+
 static int read_options(const struct command_line *line, struct args *args, struct runner_options *options)
 {
     struct resolver_config *addresses = &options->addresses;
+    RETURN_IF_ERROR(check_join(line));
     RETURN_IF_ERROR(add_listen(line, args));
     RETURN_IF_ERROR(add_profile(line, args));
     RETURN_IF_ERROR(add_http(line, args));
@@ -293,6 +304,6 @@ int commands_agent(const struct command_line *line)
     RETURN_IF_ERROR(read_options(line, &args, &options));
     if (upgrade_step_answer_rehearsal())
         return COMMAND_DONE;
-    enrolment_complete(directory);
+    enrolment_complete(line, directory);
     return runner_main(&options);
 }

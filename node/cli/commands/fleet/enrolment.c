@@ -42,16 +42,21 @@ static int put_file(const char *directory, const char *name, struct bytes conten
     return error ? print_failure("cannot write %s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
+int enrolment_check_options(const struct command_line *line)
+{
+    const char *name = command_line_find(line, "name"), *at = command_line_find(line, "at");
+    if (name && !device_name_is_pattern(name))
+        return print_usage("--name `%.80s`: expected a node name, in which {serial} may occur once", name);
+    return at ? option_check_host("--at", at) : COMMAND_DONE;
+}
+
 int enrolment_save(const struct command_line *line, const char *directory)
 {
     const char *name = command_line_find(line, "name"), *at = command_line_find(line, "at");
     CLEANUP(buffer_deinit) struct buffer text = {0};
     struct token token;
     struct agent_dir dir;
-    if (name && !device_name_is_pattern(name))
-        return print_usage("--name `%.80s`: expected a node name, in which {serial} may occur once", name);
-    if (at)
-        RETURN_IF_ERROR(option_check_host("--at", at));
+    RETURN_IF_ERROR(enrolment_check_options(line));
     if (has_file(directory, "net/keys"))
         return print_failure("%s has the keys of a node, which all copies of an image would share; remove "
                              "that directory, or join this one machine with `katydid join - --service`",
@@ -95,24 +100,39 @@ static void add_host(struct token *token, const char *host)
     token->address_count = found.count;
 }
 
-static int attempt(const char *directory)
+static int join_as(const char *directory, struct token *token, const char *name, const char *at)
+{
+    char host_name[NAME_SIZE];
+    if (at && at[0])
+        add_host(token, at);
+    option_host_name(host_name);
+    return join_unattended(directory, token, name && name[0] ? name : host_name);
+}
+
+static int attempt_stored(const char *directory)
 {
     AUTO_FREE char *path = print_new("%s/" AGENT_DIR_ENROLMENT, directory);
-    char text[TEXT_SIZE], host_name[NAME_SIZE];
+    char text[TEXT_SIZE];
     char *rest = file_read_text(AT_FDCWD, path, O_NOFOLLOW, text, sizeof text);
     const char *encoded = strsep(&rest, "\n"), *name = strsep(&rest, "\n"), *at = strsep(&rest, "\n");
     struct token token;
     size_t position;
     if (!name || !at || token_decode(bytes_of_text(encoded), &token, &position))
         return print_failure("%s is damaged; run `katydid join - --service` with a token", path);
-    if (at[0])
-        add_host(&token, at);
-    option_host_name(host_name);
-    return join_unattended(directory, &token, name[0] ? name : host_name);
+    return join_as(directory, &token, name, at);
+}
+
+static int attempt(const struct command_line *line, const char *directory)
+{
+    struct token token;
+    if (!command_line_has(line, "join"))
+        return attempt_stored(directory);
+    RETURN_IF_ERROR(join_read_token(command_line_find(line, "join"), &token));
+    return join_as(directory, &token, command_line_find(line, "name"), command_line_find(line, "at"));
 }
 
 // Runs attempt() in a child, so that the runner never holds the token. `out` receives the child's messages.
-static void attempt_in_child(const char *directory, char out[TEXT_SIZE])
+static void attempt_in_child(const struct command_line *options, const char *directory, char out[TEXT_SIZE])
 {
     CLEANUP(buffer_deinit) struct buffer output = {0};
     int ends[2] = {-1, -1};
@@ -120,7 +140,7 @@ static void attempt_in_child(const char *directory, char out[TEXT_SIZE])
     if (child == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         dup2(ends[1], STDERR_FILENO);
-        _exit(attempt(directory));
+        _exit(attempt(options, directory));
     }
     snprintf(out, TEXT_SIZE, "%s", child < 0 ? strerror(errno) : "the attempt was interrupted");
     file_close_fd(&ends[1]);
@@ -138,22 +158,36 @@ static void attempt_in_child(const char *directory, char out[TEXT_SIZE])
     }
 }
 
-void enrolment_complete(const char *directory)
+static bool has_token(const struct command_line *line, const char *directory)
+{
+    return command_line_has(line, "join") || has_file(directory, AGENT_DIR_ENROLMENT);
+}
+
+static void stop_waiting(int number)
+{
+    (void)number;
+    _exit(COMMAND_DONE);
+}
+
+void enrolment_complete(const struct command_line *line, const char *directory)
 {
     char message[TEXT_SIZE], reported[TEXT_SIZE] = "";
-    if (!has_file(directory, AGENT_DIR_ENROLMENT))
+    if (!has_token(line, directory))
         return;
-    process_log_notify("READY=1"); // the boot must not wait for a network
-    for (uint64_t delay_ms = 0;
-         has_file(directory, AGENT_DIR_ENROLMENT) && !has_file(directory, "runner/pin");) {
-        attempt_in_child(directory, message);
+    // PID 1 of a container gets only the signals that it handles. The runner resets the handlers.
+    signal(SIGTERM, stop_waiting);
+    signal(SIGINT, stop_waiting);
+    for (uint64_t delay_ms = 0; has_token(line, directory) && !has_file(directory, "runner/pin");) {
+        process_log_notify("READY=1"); // the boot must not wait for a network
+        attempt_in_child(line, directory, message);
         if (has_file(directory, "runner/pin")) {
             process_log(EFFECT_INFO, "%s", message);
             break;
         }
         if (strcmp(message, reported) != 0) {
             process_log(EFFECT_WARNING, "waiting to join a fleet, and retrying: %s", message);
-            (void)put_file(directory, AGENT_DIR_WAITING, bytes_of_text(message), 0644);
+            if (has_file(directory, "."))
+                (void)put_file(directory, AGENT_DIR_WAITING, bytes_of_text(message), 0644);
             memcpy(reported, message, sizeof reported);
         }
         uint32_t jitter; // devices often get their power at the same moment
