@@ -27,6 +27,7 @@ import at_most_once  # noqa: E402
 import attach  # noqa: E402
 import batches  # noqa: E402
 import budgets  # noqa: E402
+import any_node  # noqa: E402
 import bulk_output  # noqa: E402
 import copies  # noqa: E402
 import devices  # noqa: E402
@@ -328,7 +329,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle, "jobs": tables.measure_idle_jobs,
          "steady": tables.measure_steady, "trips": sets.measure_trips, "listeners": sets.measure_listeners,
-         "output": transfer.measure_output, "bulk-output": bulk_output.measure, "catch-up": transfer.measure_catch_up,
+         "output": transfer.measure_output, "bulk-output": bulk_output.measure, "any": any_node.measure, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
          "metered": metered.measure, "scale": scale.measure, "budgets": budgets.measure,
          "devices": devices.measure, "thousand": scale.measure_thousand,
