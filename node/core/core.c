@@ -232,6 +232,31 @@ static void on_hello(struct core *core, const struct frame *frame)
     run_events_resume(&core->schedule);
 }
 
+static void run_report(struct core *core, const struct frame *frame)
+{
+    switch (frame->kind) {
+    case FRAME_FINALLY_FAILED:
+        reason_copy(core->self.finally_problem.packed, sizeof core->self.finally_problem.packed,
+                    frame->reason);
+        return;
+    case FRAME_STARTED:
+    case FRAME_DENIED:
+    case FRAME_LISTS:
+    case FRAME_CHECKED:
+    case FRAME_ENDED:
+    case FRAME_RUNNING:
+        // A result must not overtake its lists.
+        if (core->self.is_loaded &&
+            !(core->early_count && core->early[core->early_count - 1].kind == FRAME_LISTS))
+            run_frame(core, frame);
+        else
+            buffer_frame(core, frame);
+        return;
+    default: // FRAME_DRAINED is for the I/O layer, and the others are sent to the runner
+        return;
+    }
+}
+
 static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
@@ -288,21 +313,8 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_BALLOT:
         vote_wait_on_ballot(&core->schedule, frame);
         return;
-    case FRAME_STARTED:
-    case FRAME_DENIED:
-    case FRAME_LISTS:
-    case FRAME_CHECKED:
-    case FRAME_ENDED:
-    case FRAME_RUNNING:
-        // A result must not overtake its lists.
-        if (core->self.is_loaded &&
-            !(core->early_count && core->early[core->early_count - 1].kind == FRAME_LISTS))
-            run_frame(core, frame);
-        else
-            buffer_frame(core, frame);
-        return;
-    default: // FRAME_DRAINED is for the I/O layer, and the others are sent to the runner
-        return;
+    default:
+        run_report(core, frame);
     }
 }
 

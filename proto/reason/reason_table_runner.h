@@ -327,6 +327,9 @@
     ROW(CHECK_FAILED, OTHER, "its check did not succeed within {limit:duration} ({cause:reason})") \
     ROW(CHECK_UNFINISHED, OTHER, "its check had not succeeded yet") \
     ROW(FINALLY_FAILED, OTHER, "its --finally command failed ({cause:reason})") \
+    ROW(LOST_FINALLY_FAILED, OTHER, \
+        "after a crash, the --finally command of {job:job} did not clean up: {cause:reason}" \
+        "|; do that by hand, then run `katydid restart`") \
     ROW(WAITS_FOR_FINALLY, OTHER, "the --finally command of a lost run") \
     ROW(TRY_KILLED, OTHER, "the last try was still running") \
     ROW(FILES_UNREACHABLE, OTHER, "no reachable node has all of the files") \

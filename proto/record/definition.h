@@ -368,8 +368,8 @@ bool definition_needs_rollouts(const struct definition *definition); // see FEAT
 // Returns true if `fallback` can start for the runs of `current`: both are services or have `ensure`, with
 // one trigger.
 bool definition_may_fall_back(const struct definition *current, const struct definition *fallback);
-// Returns the time within which the job's `check` must succeed, with the default applied.
 const char *definition_check_line(const struct definition *definition); // NULL if its runs are not checked
+// Returns the time within which the job's `check` must succeed, with the default applied.
 int64_t definition_check_limit_ms(const struct definition *definition);
 uint64_t definition_finally_limit_ms(const struct definition *definition); // 0 without a final command
 enum { DEFINITION_TRIAL_MS = 10 * 1000 }; // for which a new version of a service must work on a node

@@ -205,9 +205,14 @@ static void conclude(struct runner *runner, struct final_command *command, const
     struct processes_run *run = find_waiting(runner, command->id);
     const struct reason reason =
         failure[0] ? reason_make(REASON_FINALLY_FAILED, failure) : (struct reason){0};
-    if (failure[0] && !run)
+    if (failure[0] && !run) {
+        struct frame frame = {.kind = FRAME_FINALLY_FAILED};
+        reason_copy(frame.reason, sizeof frame.reason,
+                    reason_make(REASON_LOST_FINALLY_FAILED, command->authority.job, failure).packed);
+        child_send(&runner->child, &frame);
         process_log(EFFECT_ERROR, "lost run of %s: %s", command->authority.job,
                     reason_text(reason.packed).text);
+    }
     if (!failure[0] || !runner->is_stopping) // a shutdown may be the cause, so the next runner tries again
         journal_acknowledge(&runner->journal, &command->id);
     durable_start_sync_soon(runner);

@@ -93,6 +93,7 @@ class Finally(fleet_case.FleetCase):
         self.expect("once", "lost", "start lost")
         self.expect("files", "lost", "start lost attached")
         fleet.wait_until(lambda: "main/once: its --finally command failed (exit 7)" in self.one.log_text(), 60, "it is logged")
+        fleet.wait_until(lambda: "did not clean up" in str(self.one.status()["problems"]), 60, "status reports it")
 
     def test_a_revocation_ends_it(self):
         ann = ("--operator", self.one.operator("ann"))
