@@ -121,7 +121,6 @@ static void reply_status(struct api *api, struct answer *answer)
     if (!answer->without_jobs)
         problems_find(api, answer, &problems);
     voter_view_get(api->fleet, &view);
-    struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
     reply.is.status = (struct control_status){
         .node = api->self->id,
@@ -131,8 +130,8 @@ static void reply_status(struct api *api, struct answer *answer)
         .version = api->self->version,
         .stamp = api->self->stamps.last,
         .wall_ms = api->self->clock.system_ms,
-        .authority_number = head.number,
-        .authority_head = head.id.hash,
+        .authority_number = authority_log_get_head(&api->self->authority).number,
+        .authority_head = authority_log_get_head(&api->self->authority).id.hash,
         .accepts_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
         .aside = api->self->aside.packed,

@@ -124,6 +124,13 @@ static void handle_probe(struct takeovers *takeovers, const struct job *job,
         probe_on_request(takeovers->schedule, job, message);
 }
 
+static void handle_answer(struct takeovers *takeovers, struct job *job,
+                          const struct message_dispatch *message)
+{
+    probe_on_answer(takeovers->schedule, job, message);
+    schedule_job(takeovers->schedule, job);
+}
+
 static void close_unstarted(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,
                             const struct ledger_result *result)
 {
@@ -289,7 +296,7 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
         if (message.kind == MESSAGE_DISPATCH_STARTED)
             starts_on_confirmed(takeovers->schedule, job, &message);
         else if (message.kind >= MESSAGE_DISPATCH_HOLDS)
-            probe_on_answer(takeovers->schedule, job, &message);
+            handle_answer(takeovers, job, &message);
         else if (remote_dispatch_on_reply(takeovers->schedule, job, &message))
             takeover_repeat(takeovers, job);
         return true;

@@ -1,17 +1,15 @@
 #include "node/core/scheduling/scheduler/condition_probe.h"
 
+#include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
-#include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/start_time_jitter.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
-#include "node/core/scheduling/scheduler/launch_request.h"
 #include "node/core/scheduling/scheduler/queue_admission.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/base/sorted_array.h"
-#include "proto/local/runner_frame.h"
 #include "proto/peer/message.h"
 #include "proto/record/definition.h"
 
@@ -21,22 +19,40 @@
 #define MODULE condition_probe
 
 enum {
-    ANSWER_MS = 12 * 1000, // after this, silence means no; a condition command may take 10 s
     SEARCH_MS = 15 * 1000, // for a job without a wait limit
     MARGIN_MS = 1500,      // before the wait ends, for the best node to record the skip
     FRESH_MS = 5000,       // for which a yes counts
 
-    POLL_MS = 50,
     SLOT_MS = 10,
 };
 
-static bool lacks_slot(const struct schedule *schedule, const struct job *job)
+bool probe_lacks_slot(const struct schedule *schedule, const struct job *job)
 {
     return placement_is_any(job) &&
            !queue_count_free(&schedule->jobs->queue, &jobs_definition(schedule->jobs, job)->demand);
 }
 
-// --- on the owner ---
+int64_t condition_replaced_ms(const struct schedule *schedule, const struct job *job,
+                              const struct attempts_key *key, int64_t ready_ms)
+{
+    enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
+    struct attempts_key next = *key;
+    bool is_of_calendar = run_kind_of_key(&next) == RUN_CALENDAR &&
+                          jobs_find_trigger(job, next.schedule_version, next.trigger) &&
+                          job->triggers[next.trigger].compiled;
+    if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
+        !due_next(job->triggers[next.trigger].compiled, key->due_ms, &next.due_ms))
+        return INT64_MAX;
+    int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
+    // The next due time ends the wait only if it comes after this attempt became ready. For a catch-up run it
+    // may have passed before that.
+    return next_ms > ready_ms ? next_ms : INT64_MAX;
+}
+
+int64_t condition_pause_ms(int64_t waited_ms)
+{
+    return MIN_OF(MAX_OF(waited_ms / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
+}
 
 struct job_probes {
     size_t count;
@@ -120,7 +136,7 @@ static bool has_failed(const struct schedule *schedule, const struct probe *prob
     if (!probe || probe->at_ms < ready_ms_of(pending))
         return false;
     return probe->state == PROBE_FAILS ||
-           (probe->state == PROBE_ASKED && schedule->self->wall_ms - probe->at_ms >= ANSWER_MS);
+           (probe->state == PROBE_ASKED && schedule->self->wall_ms - probe->at_ms >= PROBE_ANSWER_MS);
 }
 
 // Finds the best node other than `except` that has not said no in this round.
@@ -140,9 +156,8 @@ static bool find_next(struct schedule *schedule, const struct job *job, const st
     return placement_choose(schedule->jobs, job, &request, ret_node);
 }
 
-// Returns true if the node has just said yes. Otherwise asks it.
-static bool ask(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
-                const struct node_id *node)
+static enum probe_advice ask(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                             const struct node_id *node)
 {
     const int64_t wall_ms = schedule->self->wall_ms;
     struct probe *probe = find_probe(job, node);
@@ -153,14 +168,13 @@ static bool ask(struct schedule *schedule, struct job *job, const struct jobs_pe
     if (probe->state == PROBE_ASKED &&
         llabs(wall_ms - probe->sent_ms) >=
             MIN_OF(pause_ms(schedule, job, pending), (int64_t)CONDITION_POLL_MS_MIN) / 2) {
-        struct remote_dispatch_item item = {.claim = remote_dispatch_new_claim(schedule, job, pending, node)};
         probe->sent_ms = wall_ms;
-        remote_dispatch_send_message(schedule, job, &item, MESSAGE_DISPATCH_PROBE);
+        return PROBE_ASK;
     }
-    return probe->state == PROBE_HOLDS;
+    return probe->state == PROBE_HOLDS ? PROBE_GO : PROBE_WAIT;
 }
 
-// Handles a round in which all nodes have said no, with the same results as probe_steer().
+// Handles a round in which all nodes have said no. Returns true if the attempt goes to `*node` anyway.
 static bool await_next_round(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                              struct node_id *node)
 {
@@ -174,24 +188,24 @@ static bool await_next_round(struct schedule *schedule, struct job *job, const s
     return !jobs_definition(schedule->jobs, job)->wait_limit_ms;
 }
 
-bool probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
-                 struct node_id *node)
+enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                              struct node_id *node)
 {
     struct node_id other;
     if (!may_search(schedule, job, pending))
-        return true;
+        return PROBE_GO;
     const struct self *self = schedule->self;
-    if (lacks_slot(schedule, job) && !has_failed(schedule, find_probe(job, &self->id), pending) &&
+    if (probe_lacks_slot(schedule, job) && !has_failed(schedule, find_probe(job, &self->id), pending) &&
         find_next(schedule, job, pending, self->id, &other))
         put_probe(job, (struct probe){self->id, PROBE_FAILS, .at_ms = self->wall_ms});
     if (has_failed(schedule, find_probe(job, node), pending)) {
         if (!find_next(schedule, job, pending, *node, node))
-            return await_next_round(schedule, job, pending, node);
+            return await_next_round(schedule, job, pending, node) ? PROBE_GO : PROBE_WAIT;
     } else if (fleet_lacks_feature(schedule->fleet, node, FEATURES_PROBES) ||
                !(job->probes || find_next(schedule, job, pending, *node, &other))) {
-        return true; // it cannot be asked, or is the only one
+        return PROBE_GO; // it cannot be asked, or is the only one
     }
-    return node_id_equal(node, &schedule->self->id) || ask(schedule, job, pending, node);
+    return node_id_equal(node, &schedule->self->id) ? PROBE_GO : ask(schedule, job, pending, node);
 }
 
 bool probe_on_refusal(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
@@ -217,75 +231,4 @@ void probe_on_answer(struct schedule *schedule, struct job *job, const struct me
     probe->at_ms = MAX_OF(probe->at_ms, schedule->self->wall_ms);
     for (size_t i = 0; i < job->pending.count; i++)
         job->pending.items[i].parked_until_ms = 0;
-    schedule_job(schedule, job);
-}
-
-// --- on the node that is asked ---
-
-struct probe_request {
-    struct message_dispatch message;
-    uint64_t until_ms; // monotonic
-};
-
-// The runner is silent until it knows. Each question counts towards the pace of the job's key.
-static void ask_runner(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
-{
-    struct self *self = schedule->self;
-    const struct jobs_pending pending = {.key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms),
-                                         .attempt = claim->attempt,
-                                         .cause = FRAME_QUEUED};
-    if (runner_feed_charge(self, &job->spec.definition_id))
-        launch_probe(schedule, job, &pending, claim);
-}
-
-static void poll_runner(void *context, struct timeout *timer)
-{
-    struct schedule *schedule = context;
-    struct probe_requests *requests = &schedule->probes;
-    for (size_t i = requests->count; i-- > 0;) {
-        const struct ledger_claim *claim = &requests->items[i].message.claim;
-        struct job *job =
-            jobs_find_incarnation(schedule->jobs, claim->occurrence.job, claim->occurrence.incarnation);
-        if (job && schedule_can_run(schedule, job) && schedule->self->now_ms < requests->items[i].until_ms)
-            ask_runner(schedule, job, claim);
-        else
-            SORTED_REMOVE(requests->items, requests->count, i);
-    }
-    if (requests->count)
-        timer_start(&schedule->self->timers, timer, schedule->self->now_ms + POLL_MS + requests->count,
-                    poll_runner, schedule);
-}
-
-static void answer(struct schedule *schedule, struct message_dispatch message, bool do_hold)
-{
-    message.kind = do_hold ? MESSAGE_DISPATCH_HOLDS : MESSAGE_DISPATCH_FAILS;
-    LINKS_SEND(schedule->net, &message.claim.epoch.node, MESSAGE_DISPATCH, message_dispatch_encode, &message);
-}
-
-void probe_on_request(struct schedule *schedule, const struct job *job,
-                      const struct message_dispatch *request)
-{
-    struct probe_requests *requests = &schedule->probes;
-    struct self *self = schedule->self;
-    if (lacks_slot(schedule, job) || !jobs_definition(schedule->jobs, job)->when.count) {
-        answer(schedule, *request, !lacks_slot(schedule, job));
-        return;
-    }
-    for (size_t i = 0; i < requests->count; i++)
-        if (strcmp(requests->items[i].message.claim.occurrence.job, request->claim.occurrence.job) == 0)
-            return;
-    *APPEND(requests->items, requests->count, requests->capacity) =
-        (struct probe_request){*request, self->now_ms + ANSWER_MS};
-    if (requests->count == 1)
-        timer_start(&self->timers, &requests->timer, self->now_ms, poll_runner, schedule);
-}
-
-void probe_on_frame(struct schedule *schedule, const struct frame *frame)
-{
-    struct probe_requests *requests = &schedule->probes;
-    struct probe_request *request = FIND_BY(requests->items, requests->count, message.claim.run, &frame->run);
-    if (!request)
-        return;
-    answer(schedule, request->message, frame->ok);
-    SORTED_REMOVE(requests->items, requests->count, (size_t)(request - requests->items));
 }

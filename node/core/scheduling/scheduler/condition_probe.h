@@ -17,6 +17,7 @@
 #include "node/core/fleet/state/timer_queue.h"
 #include "proto/base/ids.h"
 
+struct attempts_key;
 struct frame;
 struct job;
 struct jobs_pending;
@@ -29,19 +30,33 @@ struct probe_requests {          // those that this node has yet to answer, one 
     struct timeout timer;
 };
 
+enum { PROBE_ANSWER_MS = 12 * 1000 }; // after this, silence means no; a condition command may take 10 s
+
+// Returns the trigger's next due time, at which an attempt that is ready at `ready_ms` stops waiting, so that
+// attempts do not pile up. Returns INT64_MAX if no later due time ends the wait.
+int64_t condition_replaced_ms(const struct schedule *schedule, const struct job *job,
+                              const struct attempts_key *key, int64_t ready_ms);
+int64_t condition_pause_ms(int64_t waited_ms);                                 // until the next check
+bool probe_lacks_slot(const struct schedule *schedule, const struct job *job); // only for `exec --any`
+
 // --- on the owner ---
 
 // Returns the monotonic time at which an attempt that is parked now is looked at again.
 uint64_t probe_next_ms(const struct schedule *schedule, const struct job *job,
                        const struct jobs_pending *pending);
 
-// Replaces `*node`, the best node for the attempt, if the conditions do not hold there. Returns false if the
-// attempt must wait for an answer, or for the next round.
-bool probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
-                 struct node_id *node);
+enum probe_advice {
+    PROBE_GO,
+    PROBE_WAIT, // for an answer, or for the next round
+    PROBE_ASK,  // send the node MESSAGE_DISPATCH_PROBE, and wait
+};
+// Replaces `*node`, the best node for the attempt, if the conditions do not hold there.
+enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                              struct node_id *node);
 // Notes that the conditions of the held attempt are false here. Returns true if another node is worth asking.
 // Otherwise the round has ended.
 bool probe_on_refusal(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// The caller then has the job scheduled.
 void probe_on_answer(struct schedule *schedule, struct job *job, const struct message_dispatch *reply);
 
 // --- on the node that is asked ---

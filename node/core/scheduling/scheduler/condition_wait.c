@@ -10,37 +10,6 @@
 #include "proto/reason/reason.h"
 #include <string.h>
 
-// Returns the wall time from which the attempt's wait for its start conditions is measured. For a backfill
-// run, time spent waiting for earlier backfill runs does not count.
-int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
-{
-    if (pending->progress.hold)
-        return pending->progress.ready_ms;
-    return run_kind_of_key(&pending->key) == RUN_BACKFILL ? schedule->self->wall_ms : pending->start_ms;
-}
-
-int64_t condition_replaced_ms(const struct schedule *schedule, const struct job *job,
-                              const struct attempts_key *key, int64_t ready_ms)
-{
-    enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    struct attempts_key next = *key;
-    bool is_of_calendar = run_kind_of_key(&next) == RUN_CALENDAR &&
-                          jobs_find_trigger(job, next.schedule_version, next.trigger) &&
-                          job->triggers[next.trigger].compiled;
-    if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
-        !due_next(job->triggers[next.trigger].compiled, key->due_ms, &next.due_ms))
-        return INT64_MAX;
-    int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
-    // The next due time ends the wait only if it comes after this attempt became ready. For a catch-up run it
-    // may have passed before that.
-    return next_ms > ready_ms ? next_ms : INT64_MAX;
-}
-
-int64_t condition_pause_ms(int64_t waited_ms)
-{
-    return MIN_OF(MAX_OF(waited_ms / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
-}
-
 static size_t count_held(const struct job *job)
 {
     size_t count = 0;

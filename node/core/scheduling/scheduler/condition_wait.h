@@ -16,9 +16,8 @@
 
 #include <stdint.h>
 
-struct attempts_key;
 struct job;
-struct jobs_pending;
+
 struct reason;
 struct run;
 struct schedule;
@@ -31,13 +30,6 @@ enum {
     CONDITION_LATE_MS = 5000,
 };
 
-// Returns the wall time from which the attempt's wait for its conditions is measured.
-int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending);
-// Returns the trigger's next due time, at which an attempt that is ready at `ready_ms` stops waiting, so that
-// attempts do not pile up. Returns INT64_MAX if no later due time ends the wait.
-int64_t condition_replaced_ms(const struct schedule *schedule, const struct job *job,
-                              const struct attempts_key *key, int64_t ready_ms);
-int64_t condition_pause_ms(int64_t waited_ms); // until the next check
 // Handles an attempt that the runner did not start because a start condition is false: schedules another
 // check, or records the attempt as skipped. This node must be allowed to start the job. The caller frees
 // `run`.

@@ -12,7 +12,7 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/rollouts/rollout_trial.h"
-#include "node/core/scheduling/scheduler/condition_wait.h"
+
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/exit_policy.h"
 #include "node/core/scheduling/scheduler/payload_wait.h"
@@ -74,6 +74,13 @@ void launch_resend(struct schedule *schedule, struct run *run)
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
+int64_t launch_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    if (pending->progress.hold)
+        return pending->progress.ready_ms;
+    return run_kind_of_key(&pending->key) == RUN_BACKFILL ? schedule->self->wall_ms : pending->start_ms;
+}
+
 static struct frame_start describe_start(struct schedule *schedule, struct job *job,
                                          const struct jobs_pending *pending, uint64_t generation)
 {
@@ -126,7 +133,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->key = pending->key;
     run->attempt = pending->attempt;
     run->progress = pending->progress;
-    run->progress.ready_ms = condition_ready_ms(schedule, pending);
+    run->progress.ready_ms = launch_ready_ms(schedule, pending);
     run->start = describe_start(schedule, job, pending, generation);
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
     const struct attempt *claimed = due ? attempts_find_attempt(due, &id) : NULL;

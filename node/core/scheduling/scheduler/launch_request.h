@@ -17,6 +17,9 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
 // Sends FRAME_PROBE for an attempt that this node would run under `claim`.
 void launch_probe(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                   const struct ledger_claim *claim);
+// Returns the wall time from which the attempt's wait for its conditions is measured. For a backfill run,
+// time spent waiting for earlier backfill runs does not count.
+int64_t launch_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending);
 // Sends START again, with the current contents of run->start.
 void launch_resend(struct schedule *schedule, struct run *run);
 // Sends the job's definition to the runner, unless one was sent before.

@@ -236,7 +236,13 @@ enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, stru
     } else if (placement_avoids(schedule->jobs, job, &pending->key, &node)) {
         (void)remote_dispatch_choose_executor(schedule, job, request, &node); // or else it stays here
     }
-    if (!probe_steer(schedule, job, pending, &node))
+    const enum probe_advice advice = probe_steer(schedule, job, pending, &node);
+    if (advice == PROBE_ASK)
+        remote_dispatch_send_message(
+            schedule, job,
+            &(struct remote_dispatch_item){.claim = remote_dispatch_new_claim(schedule, job, pending, &node)},
+            MESSAGE_DISPATCH_PROBE);
+    if (advice != PROBE_GO)
         return REMOTE_DISPATCH_LATER;
     if (node_id_equal(&node, &schedule->self->id)) {
         placement_commit(schedule->jobs, job, &pending->key, &node);

@@ -111,7 +111,7 @@ void remote_dispatch_cancel_superseded(struct schedule *schedule, struct job *jo
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
                               const struct message_dispatch *message);
 
-// Shared only by remote_dispatch.c, offload.c and condition_probe.c.
+// Shared only by remote_dispatch.c and offload.c.
 struct attempts_key remote_dispatch_key_of(const struct remote_dispatch_item *item);
 struct remote_dispatch_item *remote_dispatch_add_item(struct schedule *schedule,
                                                       enum remote_dispatch_state state,

@@ -11,6 +11,7 @@
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/jobs/voting/vote_round.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
+#include "node/core/scheduling/scheduler/launch_request.h"
 #include "node/core/scheduling/scheduler/misfire_catch_up.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/vote_deferral.h"
@@ -302,7 +303,7 @@ bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct j
     if (!job->vote_problem || pending->progress.hold == ATTEMPT_HOLD_RESULT ||
         !(attempt_awaits_votes(&pending->progress) || vote_wait_since_ms(schedule, job)) ||
         schedule->self->wall_ms <
-            until_ms(schedule, job, &pending->key, pending->attempt, condition_ready_ms(schedule, pending)))
+            until_ms(schedule, job, &pending->key, pending->attempt, launch_ready_ms(schedule, pending)))
         return false;
     // The reason names an attempt, so any other needs a last round of its own.
     if (reason_code(job->vote_problem) == REASON_NO_MAJORITY &&
@@ -369,7 +370,7 @@ void vote_wait_for_causes(struct schedule *schedule, struct job *job)
             !vote_wait_lacks_cause(schedule, job, &pending.key))
             continue;
         (void)jobs_remove_pending(schedule->jobs, job, i);
-        pending.progress.ready_ms = condition_ready_ms(schedule, &pending);
+        pending.progress.ready_ms = launch_ready_ms(schedule, &pending);
         pending.start_ms = wall_ms + PAUSE_MS_MIN;
         attempt_hold(&pending.progress, ATTEMPT_HOLD_CAUSE, schedule->self->now_ms);
         pending.cause = FRAME_QUEUED;
