@@ -252,6 +252,10 @@ static int check_rollout(const struct session *session, const struct definition 
         return print_failure(
             "%s: `rolling`, `check` and `rollback` need version 1.2 on all peers; upgrade:%.*s",
             definition->name, (int)names.size, (const char *)names.data);
+    if (names.size && definition->when.count && definition->spread != DEFINITION_SPREAD_ALL &&
+        !definition->node[0])
+        print_notice("%s: these nodes are older than 1.2, and pass no run on if its condition is false:%.*s",
+                     definition->name, (int)names.size, (const char *)names.data);
     if (names.size && !hash_is_zero(&definition->fallback))
         print_notice("%s: these nodes are older than 1.2, and cannot go back if the new version fails:%.*s",
                      definition->name, (int)names.size, (const char *)names.data);
@@ -263,7 +267,8 @@ int demand_check_among(struct session *session, const struct definition *definit
 {
     if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition) &&
         !definition_has_files(definition) && !definition->is_serial_chain && !definition->finally &&
-        !definition_needs_rollouts(definition) && !job_change_has_releases(definition))
+        !definition->when.count && !definition_needs_rollouts(definition) &&
+        !job_change_has_releases(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
     if (job_change_has_releases(definition))

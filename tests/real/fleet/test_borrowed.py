@@ -67,6 +67,11 @@ class Borrowed(fleet_case.FleetCase):
         self.join("desk")
         self.hub.run("drain", "--hand-back")
         self.await_starts("hub", "desk")
+        self.assertEqual(self.hub.run("exec", "--any", "--workers", *fleet.USER, "--", "printenv", "KATYDID_NODE").stdout, "desk\n")
+        self.hub.run("drain", "--undo")
+        self.hub.stop()
+        self.hub.start("--when", "command=sleep 9; false")
+        self.assertFalse(self.hub.status()["accepts_work"])
 
     def test_a_run_goes_where_its_condition_holds(self):
         self.join("a")
@@ -101,6 +106,26 @@ class Borrowed(fleet_case.FleetCase):
         self.join("b")
         guide.follow("docs/guides/borrowed-machines.md", self.hub)
         self.assertEqual({row["node"] for row in self.hub.runs(None) if "exec" in row["job"]}, {"hub", "a", "b"})
+
+    def test_waiting_tasks_follow_the_condition(self):
+        self.join("a", "--slots", "1")
+        self.join("b", "--slots", "1")
+        (self.here / "idle").write_text("a")
+        self.hub.add("list", "--shell", "printf 'names<<END\\nx\\ny\\nz\\nEND\\n' >$KATYDID_OUTPUT")
+        self.hub.add("work", *self.inside, "--after", "list", "--each", "list.names", "--workers", "--not-node", "hub", "--wait-limit", "1m",
+                     "--when", "command=grep -qx $KATYDID_NODE idle", "--shell", "echo $KATYDID_NODE >>starts; echo b >next; mv next idle")
+        self.hub.run("run", "list", "--wait", "--chain")
+        self.assertEqual(self.starts(), ["a", "b", "b"])
+
+    def test_a_busy_owner_asks_the_others(self):
+        self.hub.stop()
+        self.hub.start("--slots", "1")
+        self.join("a")
+        self.hub.add("long", *self.inside, "--shell", self.TASK)
+        self.hub.run("run", "long")
+        self.await_starts("hub")
+        self.hub.add("job", "--workers", "--when", "command=true", "--wait-limit", "1m", "--", "true")
+        self.hub.run("run", "job", "--wait")
 
     def test_exec_any_is_like_a_local_command(self):
         self.join("a", "--slots", "1")

@@ -271,6 +271,7 @@ struct job {
     WRITTEN_BY(vote_wait, char *, vote_problem);
     WRITTEN_BY(obstacle_wait, struct job_obstacle *, obstacle); // owned; the latest one, or NULL
     WRITTEN_BY(condition_probe, struct job_probes *, probes);   // owned; the answers of this round, or NULL
+    WRITTEN_BY(probe_requests, int64_t, probe_held_ms); // Unix time of this node's last yes to a probe
     WRITTEN_BY(run_version, struct hash *,
                obstructed_version);    // owned; see run_version_blame()
     WRITTEN_BY(jobs, char *, problem); // owned; why the job cannot be scheduled on this node, or NULL

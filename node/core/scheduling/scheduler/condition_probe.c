@@ -19,9 +19,9 @@
 #define MODULE condition_probe
 
 enum {
-    SEARCH_MS = 15 * 1000, // for a job without a wait limit
-    MARGIN_MS = 1500,      // before the wait ends, for the best node to record the skip
-    FRESH_MS = 5000,       // for which a yes counts
+    RETURNED_MS = 15 * 1000, // for which a node that has given an attempt back is not asked about it
+    MARGIN_MS = 1500,        // before the wait ends, for the best node to record the skip
+    FRESH_MS = 5000,         // for which a yes counts, and after which an abandoned round ends
 
     SLOT_MS = 10,
 };
@@ -55,6 +55,7 @@ int64_t condition_pause_ms(int64_t waited_ms)
 }
 
 struct job_probes {
+    uint64_t used_ms; // monotonic
     size_t count;
     struct probe {
         struct node_id node;
@@ -74,8 +75,8 @@ static struct probe *put_probe(struct job *job, struct probe probe)
     if (!found) {
         const size_t count = job->probes ? job->probes->count : 0;
         struct job_probes *probes = base_alloc(1, sizeof *probes + (count + 1) * sizeof probe);
-        if (count)
-            memcpy(probes->items, job->probes->items, count * sizeof probe);
+        if (job->probes)
+            memcpy(probes, job->probes, sizeof *probes + count * sizeof probe);
         free(job->probes);
         OWN(job, probes) = probes;
         probes->count = count + 1;
@@ -124,7 +125,7 @@ static bool may_search(const struct schedule *schedule, const struct job *job,
         job->spec.is_per_node || job->spec.is_service || job->spec.fanout_kind == SPREAD_TASKS)
         return false;
     const int64_t ready_ms = ready_ms_of(pending), limit_ms = admission_wait_ms(definition);
-    const int64_t span_ms = MIN_OF(limit_ms ? limit_ms : SEARCH_MS,
+    const int64_t span_ms = MIN_OF(limit_ms ? limit_ms : DEFINITION_WAIT_LIMIT_MS_MAX,
                                    condition_replaced_ms(schedule, job, &pending->key, ready_ms) - ready_ms);
     return schedule->self->wall_ms < ready_ms + MAX_OF(span_ms - MARGIN_MS, span_ms / 2);
 }
@@ -137,6 +138,25 @@ static bool has_failed(const struct schedule *schedule, const struct probe *prob
         return false;
     return probe->state == PROBE_FAILS ||
            (probe->state == PROBE_ASKED && schedule->self->wall_ms - probe->at_ms >= PROBE_ANSWER_MS);
+}
+
+// Ends a round in which no attempt has taken part lately. Counts it as a no if a node has given this attempt
+// back.
+static void begin_search(const struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    const struct self *self = schedule->self;
+    const struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
+    if (job->probes && job->probes->used_ms && self->now_ms > job->probes->used_ms + FRESH_MS)
+        end_round(job);
+    for (size_t i = 0; due && i < due->attempt_count; i++) {
+        const struct attempt *attempt = &due->attempts[i];
+        if (attempt->status == LEDGER_LOST && !attempt->has_started &&
+            llabs(self->wall_ms - attempt->ended_ms) < RETURNED_MS &&
+            !has_failed(schedule, find_probe(job, &attempt->executor), pending))
+            put_probe(job, (struct probe){attempt->executor, PROBE_FAILS, .at_ms = self->wall_ms});
+    }
+    if (job->probes)
+        job->probes->used_ms = self->now_ms;
 }
 
 // Finds the best node other than `except` that has not said no in this round.
@@ -179,13 +199,15 @@ static bool await_next_round(struct schedule *schedule, struct job *job, const s
                              struct node_id *node)
 {
     const struct self *self = schedule->self;
-    if (pending->progress.hold && jobs_runs_on(schedule->jobs, job, &self->id)) {
-        *node = self->id; // condition_hold() goes on
+    if (pending->progress.hold && jobs_runs_on(schedule->jobs, job, &self->id) && !self->drained)
+        *node = self->id;
+    // A start here gives this node's answer, and condition_hold() goes on from there.
+    if ((node_id_equal(node, &self->id) && !probe_lacks_slot(schedule, job)) ||
+        !jobs_definition(schedule->jobs, job)->wait_limit_ms)
         return true;
-    }
     if (self->wall_ms >= find_probe(job, node)->at_ms + pause_ms(schedule, job, pending))
         job->probes->count = 0;
-    return !jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    return false;
 }
 
 enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
@@ -195,8 +217,12 @@ enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const 
     if (!may_search(schedule, job, pending))
         return PROBE_GO;
     const struct self *self = schedule->self;
-    if (probe_lacks_slot(schedule, job) && !has_failed(schedule, find_probe(job, &self->id), pending) &&
-        find_next(schedule, job, pending, self->id, &other))
+    begin_search(schedule, job, pending);
+    // An attempt in this node's queue is not moved, so a busy owner first asks a node that has a free slot.
+    if (!queue_count_free(&schedule->jobs->queue, &jobs_definition(schedule->jobs, job)->demand) &&
+        !has_failed(schedule, find_probe(job, &self->id), pending) &&
+        find_next(schedule, job, pending, self->id, &other) &&
+        (placement_is_any(job) || (!job->spec.fanout_kind && fleet_free_slots(schedule->fleet, &other))))
         put_probe(job, (struct probe){self->id, PROBE_FAILS, .at_ms = self->wall_ms});
     if (has_failed(schedule, find_probe(job, node), pending)) {
         if (!find_next(schedule, job, pending, *node, node))
@@ -214,6 +240,7 @@ bool probe_on_refusal(struct schedule *schedule, struct job *job, const struct j
     struct node_id other;
     if (!may_search(schedule, job, pending))
         return false;
+    begin_search(schedule, job, pending);
     put_probe(job, (struct probe){self->id, PROBE_FAILS, .at_ms = self->wall_ms});
     if (find_next(schedule, job, pending, self->id, &other))
         return true;

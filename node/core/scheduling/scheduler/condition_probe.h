@@ -9,8 +9,8 @@
 // For `exec --any`, a free slot is one of the conditions, because the counts in pings lag behind short
 // commands.
 //
-// An answer is a hint that the job's attempts share: the chosen node checks again, and waits or skips
-// (condition_wait.h). So does the best node if the conditions hold nowhere in time.
+// An answer is a hint that the job's attempts share: the chosen node checks again, and gives the attempt back
+// if need be. If the conditions hold nowhere in time, the best node records the skip (condition_wait.h).
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_CONDITION_PROBE_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_CONDITION_PROBE_H
 
@@ -22,6 +22,7 @@ struct frame;
 struct job;
 struct jobs_pending;
 struct message_dispatch;
+struct run;
 struct schedule;
 
 struct probe_requests {          // those that this node has yet to answer, one for each job
@@ -63,6 +64,9 @@ void probe_on_answer(struct schedule *schedule, struct job *job, const struct me
 
 void probe_on_request(struct schedule *schedule, const struct job *job,
                       const struct message_dispatch *request); // from the job's owner
+// Returns true if the run, whose conditions are false here, was sent because this node had said yes. It then
+// goes back to the owner as `lost`, with a waived attempt.
+bool probe_may_return(const struct schedule *schedule, const struct job *job, const struct run *run);
 void probe_on_frame(struct schedule *schedule, const struct frame *frame);
 
 #endif

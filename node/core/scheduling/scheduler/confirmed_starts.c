@@ -127,7 +127,7 @@ void starts_on_confirmed(const struct schedule *schedule, struct job *job,
 
 // Voters count attempts by their numbers. So do older versions, which would take a failure for final too
 // early.
-static bool may_waive(const struct schedule *schedule, const struct job *job)
+bool starts_may_waive(const struct schedule *schedule, const struct job *job)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
         if (fleet_lacks_feature(schedule->fleet, &node->id, FEATURES_STARTS) &&
@@ -150,13 +150,13 @@ uint32_t starts_waived_before(const struct schedule *schedule, const struct job 
     if (!last)
         return 0;
     const bool is_waived =
-        last->number < number && is_unconfirmed(schedule, last) && may_waive(schedule, job);
+        last->number < number && is_unconfirmed(schedule, last) && starts_may_waive(schedule, job);
     return MIN_OF((uint32_t)last->waived_count + is_waived, number - 1);
 }
 
 void starts_waive(const struct schedule *schedule, const struct job *job, struct ledger_result *result)
 {
-    if (result->status != LEDGER_LOST || !job->row || !may_waive(schedule, job))
+    if (result->status != LEDGER_LOST || !job->row || !starts_may_waive(schedule, job))
         return;
     const bool may_stop = jobs_definition(schedule->jobs, job)->on_lost == DEFINITION_ON_LOST_RERUN &&
                           (job->spec.fanout_kind == SPREAD_TASKS || result->waived_count < STOP_COUNT_MAX);

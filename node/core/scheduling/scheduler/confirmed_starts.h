@@ -30,6 +30,7 @@ void starts_reset_backoff(const struct schedule *schedule, struct run *run);
 void starts_on_confirmed(const struct schedule *schedule, struct job *job,
                          const struct message_dispatch *message);
 
+bool starts_may_waive(const struct schedule *schedule, const struct job *job); // any of its attempts
 // Returns the `waived_count` for a claim of attempt `number`. `due` may be NULL.
 uint32_t starts_waived_before(const struct schedule *schedule, const struct job *job,
                               const struct attempts_row *due, uint32_t number);

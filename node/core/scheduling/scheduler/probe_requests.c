@@ -5,6 +5,8 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/links.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/launch_request.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "proto/base/sorted_array.h"
@@ -14,7 +16,13 @@
 
 #include <string.h>
 
-enum { POLL_MS = 50 };
+#define MODULE probe_requests
+
+enum {
+    POLL_MS = 50,
+    RETURN_COUNT_MAX = 8, // of one run or task
+    SKEW_MS = 100,
+};
 
 struct probe_request {
     struct message_dispatch message;
@@ -74,12 +82,21 @@ void probe_on_request(struct schedule *schedule, const struct job *job,
         timer_start(&self->timers, &requests->timer, self->now_ms, poll_runner, schedule);
 }
 
+bool probe_may_return(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    return job->ownership.is_executor && job->probe_held_ms + SKEW_MS >= run->progress.ready_ms &&
+           run->start.waived_count < RETURN_COUNT_MAX && starts_may_waive(schedule, job);
+}
+
 void probe_on_frame(struct schedule *schedule, const struct frame *frame)
 {
     struct probe_requests *requests = &schedule->probes;
     struct probe_request *request = FIND_BY(requests->items, requests->count, message.claim.run, &frame->run);
     if (!request)
         return;
+    struct job *job = jobs_find(schedule->jobs, request->message.claim.occurrence.job);
+    if (job && frame->ok)
+        OWN(job, probe_held_ms) = schedule->self->wall_ms;
     answer(schedule, request->message, frame->ok);
     SORTED_REMOVE(requests->items, requests->count, (size_t)(request - requests->items));
 }

@@ -172,7 +172,7 @@ bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job
     request.unreachable_count = schedule->remote.unreachable_count;
     if (!placement_choose(schedule->jobs, job, &request, ret_node))
         return false;
-    if (!job->probes) // the choice is repeated until a node has said yes
+    if (request.is_offload)
         reserve_slot(schedule, ret_node);
     return true;
 }
@@ -222,11 +222,12 @@ enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, stru
                                                  const struct jobs_pending *pending)
 {
     struct node_id node = schedule->self->id;
-    if ((pending->is_placed || must_give_way(schedule, job, pending)) &&
+    if ((pending->is_placed || must_give_way(schedule, job, pending)) && !schedule->self->aside.packed[0] &&
         jobs_runs_on(schedule->jobs, job, &node))
         return REMOTE_DISPATCH_HERE;
     const struct placement_request request = {.key = &pending->key};
-    if (placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt)) {
+    bool is_chosen = placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt);
+    if (is_chosen) {
         if (!remote_dispatch_choose_executor(schedule, job, request, &node)) {
             if (may_await_node(schedule, job, &pending->key))
                 return REMOTE_DISPATCH_LATER;
@@ -234,7 +235,7 @@ enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, stru
             return REMOTE_DISPATCH_GONE;
         }
     } else if (placement_avoids(schedule->jobs, job, &pending->key, &node)) {
-        (void)remote_dispatch_choose_executor(schedule, job, request, &node); // or else it stays here
+        is_chosen = remote_dispatch_choose_executor(schedule, job, request, &node); // or else it stays here
     }
     const enum probe_advice advice = probe_steer(schedule, job, pending, &node);
     if (advice == PROBE_ASK)
@@ -244,6 +245,8 @@ enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, stru
             MESSAGE_DISPATCH_PROBE);
     if (advice != PROBE_GO)
         return REMOTE_DISPATCH_LATER;
+    if (is_chosen || !node_id_equal(&node, &schedule->self->id))
+        reserve_slot(schedule, &node);
     if (node_id_equal(&node, &schedule->self->id)) {
         placement_commit(schedule->jobs, job, &pending->key, &node);
         return REMOTE_DISPATCH_HERE;

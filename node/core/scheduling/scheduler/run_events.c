@@ -274,11 +274,12 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
            schedule_is_too_late(schedule, job, &run->key, run->start.cause, run->attempt);
 }
 
-// Writes a `lost` result for a run that never started here and whose job now has another owner. That owner
+// Writes a `lost` result for a run that never started here and whose job has another owner. That owner
 // was told that the run is in progress on this node, and is waiting for a result.
-static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
+static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job,
+                             const char *reason)
 {
-    struct ledger_result result = result_of(run, LEDGER_LOST, REASON_CONST(OWNER_CHANGED));
+    struct ledger_result result = result_of(run, LEDGER_LOST, reason);
     result.root = cause_root(schedule->sources, job, &run->key);
     result.cause_record = cause_find_record(schedule->sources, &run->key);
     result.ended_ms = schedule->self->wall_ms;
@@ -320,7 +321,7 @@ static void withdraw(struct schedule *schedule, struct run *run)
     } else if (may_close)
         schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     else if (job && run->is_reported)
-        report_abandoned(schedule, run, job);
+        report_abandoned(schedule, run, job, REASON_CONST(OWNER_CHANGED));
     discard_run(schedule, run, job);
 }
 
@@ -350,7 +351,9 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
         run->share_wait_ms = 0;
     else if (!run->share_wait_ms)
         run->share_wait_ms = schedule->self->wall_ms;
-    if (frame->denied.rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
+    if (frame->denied.rule == FRAME_RULE_NOT_NOW && probe_may_return(schedule, job, run))
+        report_abandoned(schedule, run, job, frame->reason);
+    else if (frame->denied.rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
         condition_hold(schedule, job, run, frame->reason);
     else if (lacks_files && owner_state_may_start(job))
         files_wait_hold(schedule, job, run, code == REASON_FILES_UNREACHABLE);
@@ -633,7 +636,7 @@ static void check_votes(struct schedule *schedule, struct run *run)
         if (is_ours)
             vote_wait_on_failure(schedule, job, run);
         else if (run->is_reported)
-            report_abandoned(schedule, run, job);
+            report_abandoned(schedule, run, job, REASON_CONST(OWNER_CHANGED));
         discard_run(schedule, run, job);
         schedule_run_ended(schedule, job, &key); // another node's attempt may have failed meanwhile
     }
@@ -663,7 +666,7 @@ static void check_start(struct schedule *schedule, struct run *run)
     }
     // If this node is only repeating its own takeover, it will claim the attempt again.
     if (run->is_reported || (job->ownership.role == OWNER_STATE_NONE && !job->spec.is_at_most_once))
-        report_abandoned(schedule, run, job);
+        report_abandoned(schedule, run, job, REASON_CONST(OWNER_CHANGED));
     discard_run(schedule, run, job);
 }
 
