@@ -29,7 +29,7 @@ static const struct command_option *submit_option(size_t index)
     static const char NAMES[] =
         "shell,script,user,env,env-file,secret,time-limit,output-limit,node,where,not-node,workers,"
         "priority,length,demand,preemptible,retry,retry-delay,on-lost,group,group-limit,memory-limit,"
-        "cpu-limit,nice,attach,exclude,attach-ignored,collect,finally,finally-within";
+        "cpu-limit,nice,attach,exclude,attach-ignored,collect,finally,finally-within,grace";
     static struct job_keys_subset subset = {.names = NAMES};
     return job_keys_subset_option(&subset, index);
 }

@@ -396,6 +396,7 @@
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
     ROW(HANDED_BACK, OTHER, "handed back, because its node has stepped aside") \
     ROW(STEPPED_ASIDE, OTHER, "stepped aside: {cause:reason}") \
+    ROW(ASIDE_UNCHECKED, OTHER, "the conditions of `agent --when` are being checked") \
     ROW(ASIDE_BY_OWNER, OTHER, "its owner has taken the machine back, until `katydid drain --undo` is run there") \
     ROW(AGENT_DIED, OTHER, "the agent died during the run") \
     ROW(MACHINE_RESTARTED, OTHER, "the machine was restarted during the run") \

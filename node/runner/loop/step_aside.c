@@ -55,6 +55,8 @@ void runner_review_aside(struct runner *runner, uint64_t now_ms)
     if (agent_dir_is_aside(&runner->dir)) {
         why = reason_make(REASON_ASIDE_BY_OWNER);
     } else if (runner->options->when_count) {
+        if (!runner->aside_check_ms && !runner->processes.live_count) // a restart must not disturb its runs
+            runner->aside = reason_make(REASON_ASIDE_UNCHECKED);
         if (now_ms < runner->aside_check_ms || !evaluate(runner, now_ms, &why))
             return;
         runner->aside_check_ms =

@@ -151,7 +151,10 @@ static bool fetch_status(struct doctor_context *doctor)
         doctor->problems[i] = (struct control_problem){found->topic, doctor_copy(doctor, found->subject),
                                                        doctor_copy(doctor, found->text)};
     }
-    if (reply.is.status.drained && !reply.is.status.aside[0]) {
+    if (reply.is.status.aside[0]) {
+        report_add(&doctor->report, &(struct report_finding){.kind = "node"},
+                   "this node has stepped aside: %s", reason_text(reply.is.status.aside).text);
+    } else if (reply.is.status.drained) {
         report_add(&doctor->report, &(struct report_finding){.kind = "node"},
                    "this node is drained and accepts no work");
         report_command(&doctor->report, "katydid drain --undo");

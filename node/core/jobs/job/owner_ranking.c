@@ -168,10 +168,8 @@ static struct candidate candidate_of(const struct ranking *ranking, const struct
     const bool runs = jobs_reaches(reach, node->entry);
     const bool hands_over = !runs && ranking->has_worker && jobs_admits_owner(reach, node->entry);
     struct owner_view_node as_owner = *node;
-    // As the last resort, a drained peer still gives tasks to workers.
-    const bool only_assigns =
-        ranking->has_worker && node->is_drained_peer &&
-        (ranking->job->spec.fanout_kind == SPREAD_TASKS || ranking->job->spec.fanout_kind == SPREAD_SHARDS);
+    // As the last resort, a drained peer still gives work to workers.
+    const bool only_assigns = ranking->has_worker && node->is_drained_peer;
     as_owner.takes_work |= only_assigns;
     const enum owner_class class = class_of(ranking->job, reach, &as_owner, runs || hands_over);
     return (struct candidate){.class =

@@ -18,26 +18,34 @@ static bool may_hand_back(const struct schedule *schedule, const struct job *job
            jobs_definition(schedule->jobs, job)->on_lost == DEFINITION_ON_LOST_RERUN;
 }
 
-// Closes the attempts that another owner has sent here, and that still wait.
-static void close_waiting(struct schedule *schedule, struct job *job)
+// Takes the attempts that could run elsewhere out of the queue. An owner places them again, and an executor
+// closes them.
+static void move_waiting(struct schedule *schedule, struct job *job)
 {
-    while (job->pending.count) {
-        const struct jobs_pending pending = jobs_remove_pending(schedule->jobs, job, job->pending.count - 1);
-        const struct attempts_row *due = attempts_find(&job->attempts, &pending.key);
-        const struct attempt *attempt = due ? attempts_find_assigned(due) : NULL;
-        if (attempt)
+    for (size_t i = job->pending.count; i-- > 0;) {
+        struct jobs_pending *pending = &job->pending.items[i];
+        const struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
+        if (!due || run_target_of(&pending->key.target) == RUN_ONE_NODE)
+            continue;
+        if (job->ownership.is_executor && attempts_find_assigned(due)) {
+            (void)jobs_remove_pending(schedule->jobs, job, i);
             schedule_close_attempt(
-                schedule, job, due, attempt,
+                schedule, job, due, attempts_find_assigned(due),
                 &(struct ledger_result){.status = LEDGER_LOST, .reason = REASON_CONST(HANDED_BACK)});
+            i = MIN_OF(i, job->pending.count);
+        } else if (pending->entry) {
+            jobs_leave_queue(schedule->jobs, job, pending);
+        }
     }
+    schedule_job(schedule, job);
 }
 
 static void hand_back(struct schedule *schedule)
 {
     JOBS_FOR_EACH (i, schedule->jobs) {
         struct job *job = schedule->jobs->items[i];
-        if (job->pending.count && job->ownership.is_executor && may_hand_back(schedule, job))
-            close_waiting(schedule, job);
+        if (job->pending.count && job->row && !job->spec.is_at_most_once)
+            move_waiting(schedule, job);
     }
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
