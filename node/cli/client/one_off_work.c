@@ -115,7 +115,10 @@ static bool count_exec(struct client *client, struct one_off_item *item)
             reason_append(&item->finding, row->reason);
         latest_run = latest_run ? latest_run : counter_of(item, row);
         const uint64_t node = short_hash(row->target.b, bytes_of_text(""));
-        if (run_target_of(&row->target) != RUN_ANY_NODE && !hash_index_get(&counted, node)) {
+        // The run of `exec --any` has no tasks, and is the only row that has a command of its own.
+        const bool is_task = run_target_of(&row->target) != RUN_ANY_NODE ||
+                             (row->started_ms && row->has_run && !row->task_count);
+        if (is_task && !hash_index_get(&counted, node)) {
             hash_index_put(&counted, node, 1);
             ++*counter_of(item, row);
         }

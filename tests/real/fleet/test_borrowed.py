@@ -137,6 +137,7 @@ class Borrowed(fleet_case.FleetCase):
         for _ in range(6):
             result = self.hub.run(*any_node, "echo $KATYDID_NODE; cat >&2; exit 7", stdin="input\n", status=7)
             self.assertEqual((result.stdout, result.stderr), (free, "input\n"))
+        self.hub.run(*any_node, "kill -KILL $$", status=137)
         busy.send_signal(signal.SIGINT)
         busy.communicate()
         self.assertEqual((busy.returncode, (self.here / "stopped").exists()), (-signal.SIGINT, True))

@@ -45,6 +45,8 @@ static void handle_signals(const struct exec_nodes *nodes, void (*handler)(int))
     const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
+    if (nodes->is_any && signal(SIGHUP, SIG_IGN) != SIG_IGN) // unless under nohup
+        sigaction(SIGHUP, &action, NULL);
     if (nodes->style == EXEC_PLAIN) // as under ssh, the command ends when its reader does
         sigaction(SIGPIPE, &action, NULL);
 }
@@ -80,7 +82,9 @@ static int read_span(const struct command_line *line, const struct definition *d
     const uint64_t run_ms = (definition->retry_times + 1) * attempt_ms +
                             (definition->fanout.kind ? DEFINITION_WAIT_LIMIT_MS_MAX : 0);
     *span = (struct transient_span){0, MIN_OF(run_ms, (uint64_t)TRANSIENT_SPAN_MS_MAX)};
-    return option_within(line, command_line_has(line, "any") ? definition->wait_limit_ms : WITHIN_MS_DEFAULT,
+    return option_within(line,
+                         command_line_has(line, "any") ? definition->wait_limit_ms + WITHIN_MS_DEFAULT
+                                                       : WITHIN_MS_DEFAULT,
                          &span->within_ms);
 }
 
@@ -151,7 +155,8 @@ static int close_run(struct session *session, const struct exec_report *report, 
     const struct exec_nodes *nodes = report->nodes;
     bool is_open = reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED) != NULL;
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
-        is_open |= node->state == EXEC_OFFLINE && (report->awaits_offline || node->task.has_run);
+        is_open |=
+            node->state == EXEC_OFFLINE && !nodes->is_any && (report->awaits_offline || node->task.has_run);
     // A cancellation could overtake the result of a rollout whose last task has just succeeded.
     if (is_open ||
         (is_rolling &&

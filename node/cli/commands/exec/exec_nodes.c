@@ -22,6 +22,7 @@ enum {
     REST_NODE_MS = 4,        // pause between two readings for each node, since each reads all tasks again
     REST_MANY_COUNT = 100,   // with fewer nodes, that pause shrinks in proportion
     REST_MS_MAX = 8000,
+    ANY_SILENCE_MS = 30 * 1000, // for which --any waits for its node, or for a failover
 };
 
 _Atomic bool exec_nodes_is_interrupted;
@@ -80,6 +81,8 @@ static void read_members(struct exec_nodes *nodes)
             node = nodes->items;
         if (node && !node->is_left_out)
             note_member(node, &reply.is.member);
+        if (node && nodes->is_any && node->silent_ms < ANY_SILENCE_MS)
+            node->is_offline = false;
     }
 }
 

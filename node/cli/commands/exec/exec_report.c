@@ -340,8 +340,8 @@ int exec_report_finish(const struct exec_report *report)
     bool is_unknown = false;
     for (size_t i = 0; i < nodes->count; i++) {
         incomplete_count += nodes->items[i].is_incomplete;
-        is_unknown |=
-            nodes->items[i].state == EXEC_OFFLINE && (report->awaits_offline || nodes->items[i].task.has_run);
+        is_unknown |= !nodes->is_any && nodes->items[i].state == EXEC_OFFLINE &&
+                      (report->awaits_offline || nodes->items[i].task.has_run);
     }
     RESULT_SHOW(nodes_document(nodes),
                 nodes->style == EXEC_PLAIN ? print_remark(report) : print_totals(nodes));
@@ -353,6 +353,9 @@ int exec_report_finish(const struct exec_report *report)
     if (is_unknown)
         print_notice("see the rest later with `katydid %s %s`, or stop it with `katydid cancel %s`",
                      nodes->request_count > 1 ? "runs" : "logs", job, job);
+    if (nodes->is_any && nodes->style != EXEC_JSON && nodes->items->state == EXEC_FAILED &&
+        nodes->items->task.signal)
+        return 128 + (nodes->items->task.signal & 127);
     if (nodes->count == 1 && nodes->style != EXEC_JSON && shell_status(nodes->items))
         return shell_status(nodes->items);
     if (exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_LEFT_ALONE) + offline_count <
