@@ -97,6 +97,18 @@ class Shares(fleet_case.FleetCase):
                       *(f"--env=V{i}={'x' * 1000}" for i in range(25)), "--", "true")
         self.expect("key guest", "runs per second")
 
+    def test_so_does_the_search_for_a_node(self):
+        self.start()
+        for name in "ab":
+            self.fleet.join(name, self.node, "--worker")
+        self.node.run("add", "lab/app", *self.guest, *fleet.USER, "--workers", "--not-node", self.node.name, "--shards", "2",
+                      "--when", "command=false", "--wait-limit", "1h", "--", "true")
+        self.node.run("run", "lab/app")
+        fleet.wait_until(lambda: any(row["tasks"] for row in self.node.runs("lab/app")), 30, "the run is split")
+        time.sleep(1.1)  # its tasks count towards the pace until the next second
+        self.node.run("key", "grant", "guest", "--triggers", "1")
+        self.expect("key guest", "runs per second")
+
     def test_waiting_tasks(self):
         self.start()
         node = self.node

@@ -55,7 +55,8 @@ int64_t condition_pause_ms(int64_t waited_ms)
 }
 
 struct job_probes {
-    uint64_t used_ms; // monotonic
+    uint64_t used_ms;   // monotonic
+    uint64_t resume_ms; // monotonic; until then, or until an answer, one task waits for all
     size_t count;
     struct probe {
         struct node_id node;
@@ -210,19 +211,16 @@ static bool await_next_round(struct schedule *schedule, struct job *job, const s
     return false;
 }
 
-enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
-                              struct node_id *node)
+static enum probe_advice search(struct schedule *schedule, struct job *job,
+                                const struct jobs_pending *pending, struct node_id *node)
 {
     struct node_id other;
-    if (!may_search(schedule, job, pending))
-        return PROBE_GO;
     const struct self *self = schedule->self;
     begin_search(schedule, job, pending);
-    // An attempt in this node's queue is not moved, so a busy owner first asks a node that has a free slot.
+    // An attempt in this node's queue is not moved, so a busy owner first asks the others.
     if (!queue_count_free(&schedule->jobs->queue, &jobs_definition(schedule->jobs, job)->demand) &&
         !has_failed(schedule, find_probe(job, &self->id), pending) &&
-        find_next(schedule, job, pending, self->id, &other) &&
-        (placement_is_any(job) || (!job->spec.fanout_kind && fleet_free_slots(schedule->fleet, &other))))
+        find_next(schedule, job, pending, self->id, &other) && !job->spec.fanout_kind)
         put_probe(job, (struct probe){self->id, PROBE_FAILS, .at_ms = self->wall_ms});
     if (has_failed(schedule, find_probe(job, node), pending)) {
         if (!find_next(schedule, job, pending, *node, node))
@@ -232,6 +230,32 @@ enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const 
         return PROBE_GO; // it cannot be asked, or is the only one
     }
     return node_id_equal(node, &schedule->self->id) ? PROBE_GO : ask(schedule, job, pending, node);
+}
+
+bool probe_must_wait(const struct schedule *schedule, const struct job *job,
+                     const struct jobs_pending *pending)
+{
+    const struct self *self = schedule->self;
+    if (!job->probes || !may_search(schedule, job, pending))
+        return false;
+    return (job->spec.fanout_kind && self->now_ms < job->probes->resume_ms) ||
+           table_shares_must_wait(&self->table.shares, &self->authority, &job->spec.signer, NULL);
+}
+
+enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                              struct node_id *node)
+{
+    enum { TASKS_PER_RUN = 16 }; // each choice looks at all tasks of the run
+    struct self *self = schedule->self;
+    if (!may_search(schedule, job, pending))
+        return PROBE_GO;
+    const enum probe_advice advice = search(schedule, job, pending, node);
+    if (advice != PROBE_GO)
+        job->probes->resume_ms = self->now_ms + CONDITION_POLL_MS_MIN / 2;
+    if (advice != PROBE_GO || pending->progress.hold)
+        table_shares_add_runs(&self->table.shares, &self->authority, &job->spec.signer,
+                              1 + job->pending.count / TASKS_PER_RUN);
+    return advice;
 }
 
 bool probe_on_refusal(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
@@ -256,6 +280,7 @@ void probe_on_answer(struct schedule *schedule, struct job *job, const struct me
         return;
     probe->state = reply->kind == MESSAGE_DISPATCH_HOLDS ? PROBE_HOLDS : PROBE_FAILS;
     probe->at_ms = MAX_OF(probe->at_ms, schedule->self->wall_ms);
+    job->probes->resume_ms = 0;
     for (size_t i = 0; i < job->pending.count; i++)
         job->pending.items[i].parked_until_ms = 0;
 }

@@ -46,6 +46,10 @@ bool probe_lacks_slot(const struct schedule *schedule, const struct job *job); /
 uint64_t probe_next_ms(const struct schedule *schedule, const struct job *job,
                        const struct jobs_pending *pending);
 
+// Returns true if the attempt need not be placed now: another task awaits an answer, or the search has used
+// up the pace of the job's key.
+bool probe_must_wait(const struct schedule *schedule, const struct job *job,
+                     const struct jobs_pending *pending);
 enum probe_advice {
     PROBE_GO,
     PROBE_WAIT, // for an answer, or for the next round

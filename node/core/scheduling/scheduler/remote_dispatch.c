@@ -225,6 +225,8 @@ enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, stru
     if ((pending->is_placed || must_give_way(schedule, job, pending)) && !schedule->self->aside.packed[0] &&
         jobs_runs_on(schedule->jobs, job, &node))
         return REMOTE_DISPATCH_HERE;
+    if (probe_must_wait(schedule, job, pending))
+        return REMOTE_DISPATCH_LATER;
     const struct placement_request request = {.key = &pending->key};
     bool is_chosen = placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt);
     if (is_chosen) {
