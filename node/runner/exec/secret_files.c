@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
+#include <errno.h>
 
 #define PARENT "/dev/shm"
 #define PREFIX PARENT "/katydid-secrets-"
@@ -78,10 +79,17 @@ static bool share_with(int file, uid_t user)
 
 int secret_files_add_output(struct secret_files *files, uid_t user, char ret_path[SECRET_FILES_PATH_SIZE])
 {
+    // Any user can fill /dev/shm. So the lists must fit now, and the space for the values is reserved.
+    struct statfs system;
+    if (statfs(PARENT, &system) != 0 ||
+        (system.f_blocks && (uint64_t)system.f_bavail * (uint64_t)system.f_bsize <= LIMIT_LISTS_SIZE_MAX))
+        return 0;
     if (!files->folder && !make_folder(files))
         return 0;
     int file = openat(files->folder, OUTPUT, O_RDWR | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (file < 0 || (user != geteuid() && !share_with(file, user))) {
+    if (file < 0 ||
+        (fallocate(file, FALLOC_FL_KEEP_SIZE, 0, LIMIT_VALUES_SIZE_MAX) != 0 && errno == ENOSPC) ||
+        (user != geteuid() && !share_with(file, user))) {
         file_close_fd(&file);
         return 0;
     }

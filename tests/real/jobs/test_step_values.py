@@ -99,11 +99,13 @@ class StepValues(fleet_case.FleetCase):
         script = "echo a=1 > $F; if rm -f $F || touch $F.2; then exit 1; fi"
         self.assertEqual(self.values_of(one, "usual", script + "; test $(stat -c %u $F) != 0", "--user", "nobody"), {"a": "1"})
         prefix = one.prefix
-        for job, setup in ("missing", "-o ro"), ("full", "-o size=1 && echo > /dev/shm/full"):
+        for job, setup in ("missing", "-o ro"), ("full", "-o size=1 && echo > /dev/shm/full"), ("tight", "-o size=1"), ("filled", "-o size=8M"):
             one.stop()
             one.prefix = [*prefix, "unshare", "--mount", "sh", "-c", f'mount -t tmpfs tmpfs /dev/shm {setup} && exec "$@"', "sh"]
             one.start()
             self.assertEqual(self.values_of(one, job, script, "--user", "nobody"), {"a": "1"})
+            self.values_of(one, f"{job}-list", "(echo 'l<<END'; seq 3000; echo END) >> $F")
+        self.assertEqual(self.values_of(one, "late", "cat /dev/zero > /dev/shm/full || echo a=1 >> $F"), {"a": "1"})
 
     def test_quiet_frequent_job_passes_each_value(self):
         one = self.fleet.first_node()
