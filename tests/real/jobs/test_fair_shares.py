@@ -109,6 +109,13 @@ class Shares(fleet_case.FleetCase):
         self.node.run("key", "grant", "guest", "--triggers", "1")
         self.expect("key guest", "runs per second")
 
+    def test_a_foreign_job_with_the_same_source_stops_no_prune(self):
+        self.start()
+        text = "katydid: 1\njobs:\n  %s:\n    shell: 'true'\n"
+        self.node.run("apply", "-", *fleet.USER, "--source", "repo", stdin=text % "main/x")
+        result = self.node.run("apply", "-", *fleet.USER, *self.guest, "--source", "repo", "--prune", "--yes", stdin=text % "lab/y")
+        self.assertIn("x is not pruned", result.stderr)
+
     def test_waiting_tasks(self):
         self.start()
         node = self.node

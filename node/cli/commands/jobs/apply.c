@@ -319,6 +319,12 @@ static int plan_removal(void *context, const struct job_view *view)
                          definition->source ? definition->source : "elsewhere");
         return COMMAND_DONE;
     }
+    // Any key can give its own jobs this source.
+    const struct scope *scope =
+        permission_find_scope(&plan->session.trust.log, &plan->session.signer.operator_->id);
+    if (!scope_has_namespace(scope, definition->namespace_name))
+        return print_status(COMMAND_DONE, "%s is not pruned: your key has no permission for its namespace",
+                            name_short_job(view->job));
     const char *file = job_set_find_nested(&plan->set, view->job);
     if (file)
         return print_failure("%s would be pruned, but may have moved to %s; nothing was signed: name that "
