@@ -267,8 +267,10 @@ static void no_vote_is_cast_before_conditions_and_permits(void **state)
     job.wait_limit_ms = MINUTES(10);
     job.group = (struct definition_group){.name = "bank", .limit = 1};
     struct sim *sim = begin(&job);
-    sim->nodes[3]->runner.when_rule = FRAME_RULE_NOT_NOW;
-    sim->nodes[3]->runner.when_reading = REASON_CONST(ON_BATTERY);
+    for (size_t i = 0; i < sim->node_count; i++) {
+        sim->nodes[i]->runner.when_rule = FRAME_RULE_NOT_NOW;
+        sim->nodes[i]->runner.when_reading = REASON_CONST(ON_BATTERY);
+    }
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "other",
                                                      .at_ms = scenario_time(AT("10:01:50")),
                                                      .node = "n1",
@@ -277,6 +279,7 @@ static void no_vote_is_cast_before_conditions_and_permits(void **state)
     expect_starts_by(sim, "10:02:20", 0);
     assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_VOTES), 0);
     sim_node_power_cut(sim->nodes[3]);
+    sim->nodes[1]->runner.when_rule = 0;
     expect_starts_by(sim, "10:03:00", 1);
     scenario_end(sim);
 }
