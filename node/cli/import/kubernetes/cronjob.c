@@ -193,7 +193,7 @@ static const char *set_command(struct import_result_job *job, const struct job_f
     const struct job_file_node *command = job_file_find(container, "command"),
                                *arguments = job_file_find(container, "args");
     size_t first_count = count_of(command), count = first_count + count_of(arguments);
-    if (command && command->kind != JOB_FILE_LIST)
+    if (!first_count && command && command->kind != JOB_FILE_LIST)
         return "`command` must be a list";
     if (!first_count && !*text_of(container, "image", ""))
         return "neither `command` nor `image` is set";

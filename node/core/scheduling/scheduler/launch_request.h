@@ -5,6 +5,8 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_LAUNCH_REQUEST_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_LAUNCH_REQUEST_H
 
+#include <stdint.h>
+
 struct job;
 struct jobs_pending;
 struct ledger_claim;
