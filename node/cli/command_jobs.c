@@ -22,7 +22,8 @@
 #define FORCE                                                                                                \
     {                                                                                                        \
         "force", NULL,                                                                                       \
-            .help = "go ahead even if a chain run that is under way then cannot clean up properly"           \
+            .help = "go ahead even if a chain run that is under way then cannot clean up properly, or a "    \
+                    "pruned job may have moved"                                                              \
     }
 
 #define WAIT_HELP                                                                                            \

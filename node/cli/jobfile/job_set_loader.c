@@ -278,7 +278,8 @@ const char *job_set_find_nested(const struct job_set *set, const char *job)
 static void add_nested(struct job_set *set, const char *path, const char *job)
 {
     if (!set->nested || strcmp(set->nested->path, path) != 0)
-        print_notice("%s is left out, because it is in a subfolder; to use it, name that folder too", path);
+        print_notice("%s is left out, because it is in a subfolder; if it is yours, name that folder too",
+                     path);
     const struct job_set_nested nested = {set->nested, arena_text(&set->arena, bytes_of_text(path)), job};
     set->nested = arena_keep(&set->arena, &nested, sizeof nested);
 }

@@ -115,6 +115,8 @@ class Shares(fleet_case.FleetCase):
         self.node.run("apply", "-", *fleet.USER, "--source", "repo", stdin=text % "main/x")
         result = self.node.run("apply", "-", *fleet.USER, *self.guest, "--source", "repo", "--prune", "--yes", stdin=text % "lab/y")
         self.assertIn("x is not pruned", result.stderr)
+        result = self.node.run("apply", "-", *fleet.USER, "--source", "repo", "--prune", stdin=text % "main/x")
+        self.assertIn("lab/y is not pruned", result.stderr)
 
     def test_waiting_tasks(self):
         self.start()

@@ -319,16 +319,13 @@ static int plan_removal(void *context, const struct job_view *view)
                          definition->source ? definition->source : "elsewhere");
         return COMMAND_DONE;
     }
-    // Any key can give its own jobs this source.
-    const struct scope *scope =
-        permission_find_scope(&plan->session.trust.log, &plan->session.signer.operator_->id);
-    if (!scope_has_namespace(scope, definition->namespace_name))
-        return print_status(COMMAND_DONE, "%s is not pruned: your key has no permission for its namespace",
+    if (!apply_source_is_shared(&plan->session.signer, &plan->set, &view->signed_))
+        return print_status(COMMAND_DONE, "%s is not pruned: its key and yours are for different namespaces",
                             name_short_job(view->job));
     const char *file = job_set_find_nested(&plan->set, view->job);
-    if (file)
-        return print_failure("%s would be pruned, but may have moved to %s; nothing was signed: name that "
-                             "subfolder too, with --source '%s', or use `katydid rm`",
+    if (file && !command_line_has(plan->session.signer.line, "force"))
+        return print_failure("%s would be pruned, but may have moved to %s; nothing was signed: if that file "
+                             "is yours, name its folder too, with --source '%s'; otherwise add --force",
                              name_short_job(view->job), file, plan->source);
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     RETURN_IF_ERROR(chain_edits_check(&plan->session, view, NULL));

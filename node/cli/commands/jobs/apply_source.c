@@ -4,6 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
+#include "node/cli/client/sign.h"
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
@@ -38,4 +42,18 @@ bool apply_source_matches(const struct definition *definition, const char *sourc
 {
     return definition->source && source ? strcmp(definition->source, source) == 0
                                         : definition->source == source;
+}
+
+bool apply_source_is_shared(const struct signer *signer, const struct job_set *files,
+                            const struct trust_definition *job)
+{
+    const struct scope *own = permission_find_scope(&signer->trust->log, &signer->operator_->id),
+                       *other = permission_find_scope(&signer->trust->log, &job->signer_id);
+    const char *name = job->definition.namespace_name;
+    if (job_set_has_namespace(files, name))
+        return scope_has_namespace(own, name);
+    for (size_t i = 0; other && i < files->job_count; i++)
+        if (!scope_has_namespace(other, files->jobs[i].definition.namespace_name))
+            return false;
+    return scope_has_namespace(own, name);
 }
