@@ -110,6 +110,8 @@ void gate_probe(struct gate gate, const struct frame *request)
     if (!check.rule && outcome) // stale
         return;
     if (!outcome)
+        rate_limiter_refund(context.starts, CHECK_START_COST_US);
+    if (!outcome)
         outcome =
             gate.host->check_files(gate.owner, &check) || gate.host->check_conditions(gate.owner, &check);
     else if (reason_code(check.reason.packed) == REASON_WAITS_FOR_PAYLOAD)
