@@ -18,7 +18,8 @@ PROGRAMS = {"fleets": ("uptime",), "secrets": ("openssl",), "webhooks": ("curl",
 TUTORIALS = ("home-lab", "batch-lab", "pipeline")
 # real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades",
-                     "history", "remote")
+                     "history", "remote",
+                     "borrowed-machines", "image")  # real.borrowed; real.image does the same with a test build
 
 
 def documents():

@@ -12,6 +12,7 @@
 #include "tests/unit/support/support_records.h"
 #include "tests/unit/support/support_trust.h"
 
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -349,15 +350,19 @@ static void check_row(const struct control_reply *reply, void *context)
         trial->open_ms = run->due_ms;
 }
 
-// Returns true if the winning settings select no node, or need voters or a secret. Claimed runs then wait, as
-// after any edit.
+// Returns true if the winning settings select no node, or need voters, a secret or an account. Claimed runs
+// then wait, as after any edit.
 static bool is_blocked(const struct sim *sim)
 {
     const struct sim_node *node = sim->nodes[0];
     const char *job = "main/reference";
-    return sim_inspect_has_job(node, job) &&
-           (sim_inspect_job(node, job).is_at_most_once || sim->jobs->lacks_secret ||
-            !sim_inspect_selects_a_node(node, job));
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition;
+    if (!sim_inspect_has_job(node, job))
+        return false;
+    sim_inspect_definition(node, job, &arena, &definition);
+    return sim_inspect_job(node, job).is_at_most_once || sim->jobs->lacks_secret ||
+           !sim_inspect_selects_a_node(node, job) || !getpwnam(definition.user);
 }
 
 // Checks the history. A claim of a deleted job counts as abandoned only after three minutes.
