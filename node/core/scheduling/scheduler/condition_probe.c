@@ -200,13 +200,14 @@ static bool await_next_round(struct schedule *schedule, struct job *job, const s
                              struct node_id *node)
 {
     const struct self *self = schedule->self;
+    const int64_t refused_ms = find_probe(job, node)->at_ms;
     if (pending->progress.hold && jobs_runs_on(schedule->jobs, job, &self->id) && !self->drained)
         *node = self->id;
     // A start here gives this node's answer, and condition_hold() goes on from there.
     if ((node_id_equal(node, &self->id) && !probe_lacks_slot(schedule, job)) ||
         !jobs_definition(schedule->jobs, job)->wait_limit_ms)
         return true;
-    if (self->wall_ms >= find_probe(job, node)->at_ms + pause_ms(schedule, job, pending))
+    if (self->wall_ms >= refused_ms + pause_ms(schedule, job, pending))
         job->probes->count = 0;
     return false;
 }
