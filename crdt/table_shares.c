@@ -183,6 +183,14 @@ bool table_shares_admit_triggers(const struct table_shares *shares, const struct
     return !limit || weight <= freed || share_used(&shares->triggers, key).count + weight - freed <= limit;
 }
 
+bool table_shares_admit_upload(const struct table_shares *shares, const struct authority_log *log,
+                               const struct node_id *key, uint32_t weight)
+{
+    const uint64_t limit = CEILING_FACTOR * limit_of(log, key);
+    return !holds_budgets(shares, key, 2) &&
+           (!limit || !weight || share_used(&shares->triggers, key).count + weight <= limit);
+}
+
 void table_shares_add_runs(struct table_shares *shares, const struct authority_log *log,
                            const struct node_id *key, uint64_t count)
 {

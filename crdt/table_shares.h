@@ -54,6 +54,11 @@ bool table_shares_admit(const struct table_shares *shares, const struct node_id 
 bool table_shares_admit_triggers(const struct table_shares *shares, const struct authority_log *log,
                                  const struct node_id *key, uint32_t weight,
                                  const struct table_record *replaced);
+// Returns true if a worker may bring a record with that weight of triggers. It sees only part of the key's
+// jobs, so the bounds are wider than a client's. They are below the ceiling, which would drop deletions. A
+// replaced definition is not credited, because another peer may have credited it too.
+bool table_shares_admit_upload(const struct table_shares *shares, const struct authority_log *log,
+                               const struct node_id *key, uint32_t weight);
 
 // Counts runs that the key has made due, unless its jobs have no limits.
 void table_shares_add_runs(struct table_shares *shares, const struct authority_log *log,

@@ -59,6 +59,23 @@ class Shares(fleet_case.FleetCase):
         node.run("rm", "lab/more", *self.guest)
         node.run("add", "lab/last", *guest, "--", "true")
 
+    def test_a_worker_brings_no_flood_of_triggers(self):
+        self.start()
+        peer = self.node
+        worker = self.fleet.join("box", peer, "--worker")
+        self.apply(["node: box"])
+        fleet.wait_until(lambda: "lab/j0" in worker.run("jobs").stdout, 30, "the worker knows the job")
+        peer.stop()
+        worker.run("set", "lab/j0", *self.guest, "--after", "lab/e4*")
+        worker.stop()
+        peer.start()
+        peer.run("key", "grant", "guest", "--triggers", "1")
+        worker.start()
+        fleet.wait_until(lambda: "worker box sent" in self.status(), 60, "`status` names the worker")
+        self.assertNotIn("e4", peer.run("export", "lab/j0").stdout)
+        peer.run("key", "grant", "guest", "--triggers", "32")
+        fleet.wait_until(lambda: "e4" in peer.run("export", "lab/j0").stdout, 120, "the edit arrives")
+
     def test_pace(self):
         self.start()
         node = self.node

@@ -430,10 +430,34 @@ void ingest_apply_changes(struct ingest *ingest)
         ingest_drop_record(ingest, &dropped.hash, 0);
 }
 
+// Refuses and reports a worker's new record that takes its key far beyond its share of the job table or of
+// triggers.
+static bool refuse_beyond_share(struct ingest *ingest, const struct node_id *worker, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct table *table = &ingest->self->table;
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (envelope_parse(record, &envelope) || !find_key(ingest, &envelope))
+        return false;
+    const struct record_id id = ingest_id(ingest, &envelope);
+    if (table_find_record(table, &id) || table_record_read(&envelope, &arena, &fields))
+        return false;
+    if (table_shares_admit_upload(&table->shares, &ingest->self->authority, &envelope.signer,
+                                  table_record_weigh(&fields)))
+        return false;
+    worker_refuse(ingest->fleet, worker, WORKER_SIGNED_RECORD, envelope.kind);
+    return true;
+}
+
 // A worker keeps no audit log, so its records pass the gate here. The worker offers a refused one again.
 static int ingest_from(struct ingest *ingest, const struct node_id *from, struct bytes record,
                        struct ingest_result *ret_result)
 {
+    if (fleet_is_worker(ingest->fleet, from) && refuse_beyond_share(ingest, from, record)) {
+        *ret_result = (struct ingest_result){.text = table_outcome_text(TABLE_SHARE_USED_UP)};
+        return INGEST_REFUSED;
+    }
     if (!fleet_is_worker(ingest->fleet, from) || !audit_gate_refuses(ingest->self, record))
         return ingest_record(ingest, record, INGEST_PEER, ret_result);
     *ret_result = (struct ingest_result){.text = SHARE_AUDIT.refusal};
