@@ -22,8 +22,8 @@
 #define FORCE                                                                                                \
     {                                                                                                        \
         "force", NULL,                                                                                       \
-            .help = "go ahead even if a chain run that is under way then cannot clean up properly, or a "    \
-                    "pruned job may have moved"                                                              \
+            .help = "go ahead even if a chain run that is under way then cannot clean up properly, or if "   \
+                    "`apply` would prune a job that may have moved"                                          \
     }
 
 #define WAIT_HELP                                                                                            \

@@ -320,8 +320,10 @@ static int plan_removal(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     if (!apply_source_is_shared(&plan->session.signer, &plan->set, &view->signed_))
-        return print_status(COMMAND_DONE, "%s is not pruned: its key and yours are for different namespaces",
-                            name_short_job(view->job));
+        return print_status(
+            COMMAND_DONE,
+            "%s is not pruned: its key or yours lacks a namespace of this source; use `katydid rm`",
+            name_short_job(view->job));
     const char *file = job_set_find_nested(&plan->set, view->job);
     if (file && !command_line_has(plan->session.signer.line, "force"))
         return print_failure("%s would be pruned, but may have moved to %s; nothing was signed: if that file "
