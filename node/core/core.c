@@ -38,6 +38,7 @@
 #include "node/core/scheduling/rollouts/rollout_trial.h"
 #include "node/core/scheduling/scheduler/files_wait.h"
 #include "node/core/scheduling/scheduler/hand_back.h"
+#include "node/core/scheduling/scheduler/launch_request.h"
 #include "node/core/scheduling/scheduler/orphan_runs.h"
 #include "node/core/scheduling/scheduler/run_events.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
@@ -220,7 +221,7 @@ static void on_heartbeat(struct core *core, const struct frame *frame)
 static void send_needed(struct core *core, const struct hash *record)
 {
     run_events_send_successor(&core->schedule, record);
-    if (!run_events_send_upstream(&core->schedule, record))
+    if (!launch_send_upstream(&core->schedule, record))
         runner_feed_record(&core->self, record);
 }
 

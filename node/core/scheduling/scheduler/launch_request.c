@@ -13,6 +13,7 @@
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/rollouts/rollout_trial.h"
 
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/exit_policy.h"
 #include "node/core/scheduling/scheduler/payload_wait.h"
@@ -141,4 +142,17 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     launch_send_definition(schedule, job);
     launch_resend(schedule, run);
     return run;
+}
+
+bool launch_send_upstream(struct schedule *schedule, const struct hash *cause)
+{
+    bool is_sent = false;
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        const struct job *job = jobs_find(schedule->jobs, run->job);
+        if (job && run->progress.state != ATTEMPT_RUNNING && run_kind_of_key(&run->key) == RUN_EVENT &&
+            hash_equal(&run->key.cause, cause))
+            is_sent |= completions_prove(schedule->sources, job, &run->key);
+    }
+    return is_sent;
 }

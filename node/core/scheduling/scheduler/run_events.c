@@ -44,19 +44,6 @@ enum {
     RUNS_RULE_DUE = 4,
 };
 
-bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause)
-{
-    bool is_sent = false;
-    for (size_t i = 0; i < schedule->runs->count; i++) {
-        const struct run *run = schedule->runs->items[i];
-        const struct job *job = jobs_find(schedule->jobs, run->job);
-        if (job && run->progress.state != ATTEMPT_RUNNING && run_kind_of_key(&run->key) == RUN_EVENT &&
-            hash_equal(&run->key.cause, cause))
-            is_sent |= completions_prove(schedule->sources, job, &run->key);
-    }
-    return is_sent;
-}
-
 // Builds the reason stored with a run's result: the runner's reason for how the run ended, followed by what
 // triggered the run, what it waited for, and its version if the run was due under an earlier one.
 static struct reason explain_result(const struct schedule *schedule, const struct job *job,

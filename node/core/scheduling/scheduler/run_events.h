@@ -24,9 +24,6 @@ void run_events_resume(struct schedule *schedule);
 // inherited from the previous process.
 disk_row_callback run_events_row;
 disk_done_callback run_events_rows_done;
-// Sends the runner the results of the upstream jobs that triggered a run, so that it can verify that the run
-// may start. `cause` is the id that identifies the triggered run. Returns false if there is no such run.
-bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause);
 // If a command is running under `definition` and the job has a newer one, sends that to the runner. The
 // runner needs it to tell whether the job was adopted from a revoked key.
 void run_events_send_successor(struct schedule *schedule, const struct hash *definition);
