@@ -16,6 +16,7 @@
 #include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/requests/ingest/audit_gate.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "proto/base/version.h"
 #include "proto/peer/invite_token.h"
@@ -183,7 +184,12 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
 static void expel_replaced(struct ingest *ingest, const struct invite *invite)
 {
     struct ingest_result result;
-    if (invite->expels.size && ingest_record(ingest, invite->expels, INGEST_JOINING, &result) == 0)
+    struct envelope envelope;
+    // Any other record would evade the checks of a client's records.
+    if (envelope_parse(invite->expels, &envelope) || envelope.kind != ENVELOPE_NODE ||
+        audit_gate_refuses(ingest->self, invite->expels))
+        return;
+    if (ingest_record(ingest, invite->expels, INGEST_JOINING, &result) == 0)
         fleet_spread(ingest->fleet, &result.id, invite->expels, NULL);
 }
 

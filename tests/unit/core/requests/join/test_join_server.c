@@ -193,6 +193,18 @@ static void revoked_token_is_refused_and_expels_no_node(void **state)
     buffer_deinit(&expulsion.bytes);
 }
 
+static void invite_carries_no_other_record_than_an_expulsion(void **state)
+{
+    (void)state;
+    struct invite invite = inviter_invite(&inviter), other = invite;
+    other.token_key = agent_keys_node_key(&camera);
+    struct support_envelope hidden = support_sign_invite(&inviter.alice, &other);
+    invite.expels = buffer_view(&hidden.bytes);
+    start_with(&invite);
+    assert_refused(&gateway, "node-100", "a node named node-100");
+    buffer_deinit(&hidden.bytes);
+}
+
 static void refused_name_does_not_consume_the_invite(void **state)
 {
     (void)state;
@@ -331,6 +343,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(join_that_loses_its_use_gets_the_next, setup, teardown),
         cmocka_unit_test_setup_teardown(an_expired_token_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(revoked_token_is_refused_and_expels_no_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(invite_carries_no_other_record_than_an_expulsion, setup, teardown),
         cmocka_unit_test_setup_teardown(refused_name_does_not_consume_the_invite, setup, teardown),
         cmocka_unit_test_setup_teardown(invite_of_a_revoked_operator_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(unknown_token_gets_no_reply, setup, teardown),
