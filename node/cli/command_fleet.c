@@ -274,7 +274,7 @@ static const struct command COMMANDS[] = {
             .details = "DIR has the static binaries of a release, like katydid-arm64. Running jobs continue. "
                        "A node whose new version fails goes back by itself, and the rollout stops. Nodes "
                        "that were installed from a package, run 1.0 or have no binary in DIR are named and "
-                       "left alone. After a success, the job katydid-upgrade brings the version to nodes "
+                       "left alone. After a success, the job katydid/upgrade brings the version to nodes "
                        "that return or join. Needs an unrestricted key, and exits like `exec`."),
     COMMAND("invite", commands_invite, "[ID]", 0, 1, "create a token that lets a new node join the fleet",
             .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE),

@@ -163,7 +163,7 @@ class Upgrade(fleet_case.FleetCase):
         self.assertEqual(([row["outcome"] for row in rows], version_of(worker)), (["ok", "ok"], versions[1]))
 
     def test_a_later_node_gets_the_last_good_version(self):
-        one, job = self.fleet.first_node(), "katydid-upgrade"
+        one, job = self.fleet.first_node(), "katydid/upgrade"
         good, newer = "7" + NEW[1:], shutil.copy(f"{self.release()}/{OWN}", self.fleet.path("newer"))
         one.run("upgrade", self.release((NEW, good)), "--check", "true")
         result = one.run("upgrade", self.release(), "--check", "echo bad$?; sleep 99", "--check-within", "1s", status=FAILED)
@@ -186,7 +186,7 @@ class Upgrade(fleet_case.FleetCase):
         before = written_bytes()
         for count in (1, 2):  # the second replaces the job
             one.run("upgrade", os.path.dirname(binary), "--not-node", "one", "--check", f"true {count}")
-            wait_until(lambda: len(one.ended("katydid-upgrade", "ok")) == count, 60, "the worker runs the job")
+            wait_until(lambda: len(one.ended("katydid/upgrade", "ok")) == count, 60, "the worker runs the job")
         self.assertLess(written_bytes() - before, os.path.getsize(binary) / 4)
 
     def test_a_fleet_of_1_1_is_checked_and_its_later_nodes_follow(self):
@@ -195,7 +195,7 @@ class Upgrade(fleet_case.FleetCase):
         one.binary = fleet.BINARY
         one.run("upgrade", self.release(), "--check", f"echo $KATYDID_NODE >> {marks}")
         late = self.fleet.join("late", one, "--worker", binary=old)
-        wait_until(lambda: len(one.ended("katydid-upgrade", "ok")) == 2, 120, "both have run the job")
+        wait_until(lambda: len(one.ended("katydid/upgrade", "ok")) == 2, 120, "both have run the job")
         self.assertEqual((version_of(late), marks.read_text(), one.status()["problems"]), (NEW, "one\nlate\n", []))
 
     def test_a_later_node_that_1_1_has_upgraded_before_is_reported(self):
@@ -206,8 +206,8 @@ class Upgrade(fleet_case.FleetCase):
         Path(late.directory, "bin").mkdir(0o755)
         Path(late.directory, "bin/upgrade.lock").write_text("2026-01-01T00:00:00Z")
         late.start()
-        wait_until(lambda: one.ended("katydid-upgrade", "failed"), 120, "the job fails there")
-        one.run("run", "katydid-upgrade", "--on", "late", "--wait")
+        wait_until(lambda: one.ended("katydid/upgrade", "failed"), 120, "the job fails there")
+        one.run("run", "katydid/upgrade", "--on", "late", "--wait")
         self.assertEqual(version_of(late), NEW)
 
     def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):

@@ -9,8 +9,10 @@
 #include "node/cli/output/print.h"
 #include "node/ledger/rollout_plan.h"
 
-#define JOB      "katydid-upgrade"
-#define NOT_KEPT "this is not the wanted version for nodes that join later: "
+#define NAMESPACE "katydid" // not main, whose keys could pause the job or take its name
+#define NAME      "upgrade"
+#define JOB       NAMESPACE "/" NAME
+#define NOT_KEPT  "this is not the wanted version for nodes that join later: "
 
 static bool has_succeeded(const struct definition *run, const struct exec_nodes *nodes)
 {
@@ -41,7 +43,8 @@ static int put_job(struct session *session, struct definition job, struct bytes 
     static const struct definition_trigger ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
     CLEANUP(attachments_deinit) struct attachments attachments = {0};
     struct job_change_base base;
-    memcpy(job.name, JOB, sizeof JOB);
+    memcpy(job.namespace_name, NAMESPACE, sizeof NAMESPACE);
+    memcpy(job.name, NAME, sizeof NAME);
     job.triggers = &ENSURE;
     job.trigger_count = 1;
     job.fanout = (struct spread){0};
@@ -73,7 +76,7 @@ int upgrade_wanted_update(const struct exec_upgrade *upgrade, struct session *se
     if (!has_succeeded(run, nodes))
         return print_status(COMMAND_DONE,
                             NOT_KEPT "the upgrade has not succeeded; if it still does, repeat the command");
-    RETURN_IF_ERROR(session_find_job(session, "main/" JOB));
+    RETURN_IF_ERROR(session_find_job(session, JOB));
     const struct definition *present = session->view.row ? &session->view.signed_.definition : run;
     if (!present->is_upgrade)
         return print_failure(NOT_KEPT "another job is named " JOB "; remove it, and repeat the command");
