@@ -210,6 +210,13 @@ bool table_shares_must_wait(const struct table_shares *shares, const struct auth
     return used.count && share_reaches(used, (struct share_amount){.count = BURST_S * limit_of(log, key)});
 }
 
+int64_t table_shares_lead_ms(const struct table_shares *shares, const struct authority_log *log,
+                             const struct node_id *key)
+{
+    const uint64_t limit = limit_of(log, key);
+    return limit ? (int64_t)(share_used(&shares->recent_runs, key).count * 1000 / limit) : 0;
+}
+
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census)
 {
     for (size_t i = 0; ends_census && i < TABLE_SHARES_WORK_COUNT; i++) {

@@ -68,6 +68,9 @@ void table_shares_add_runs(struct table_shares *shares, const struct authority_l
 // rest to the key.
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
                             const struct node_id *key, const struct definition *job);
+// Returns how far the key is ahead of its pace. Work that is put off by as much keeps to that pace.
+int64_t table_shares_lead_ms(const struct table_shares *shares, const struct authority_log *log,
+                             const struct node_id *key);
 // Call once a second. `ends_census` says that all waiting work has been counted since it was last true.
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census);
 

@@ -223,6 +223,9 @@
     ROW(FINDING_WORKER_THROTTLED, OTHER, \
         "worker {node} sends history faster than a worker may, so it arrives late; reduce the output of its " \
         "jobs, or run `katydid expel {node}` if the device may be compromised") \
+    ROW(FINDING_UPLOAD_WAITS, OTHER, \
+        "changes made on worker {node} wait there, because key {key} has used up its share; remove some of " \
+        "its jobs, or raise `katydid key grant {key} --triggers`") \
     ROW(FINDING_NODE_STALLED, OTHER, \
         "node {node} is stalled: {cause:reason}|; it owns only the jobs that no other node can run") \
     ROW(FINDING_NODE_CLONED, OTHER, \

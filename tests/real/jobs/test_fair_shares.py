@@ -71,7 +71,8 @@ class Shares(fleet_case.FleetCase):
         peer.start()
         peer.run("key", "grant", "guest", "--triggers", "1")
         worker.start()
-        fleet.wait_until(lambda: "worker box sent" in self.status(), 60, "`status` names the worker")
+        fleet.wait_until(lambda: "on worker box wait there, because key guest" in self.status(), 60, "`status` names the worker")
+        self.assertNotIn("compromised", self.status())
         self.assertNotIn("e4", peer.run("export", "lab/j0").stdout)
         peer.run("key", "grant", "guest", "--triggers", "32")
         fleet.wait_until(lambda: "e4" in peer.run("export", "lab/j0").stdout, 120, "the edit arrives")
@@ -112,6 +113,13 @@ class Shares(fleet_case.FleetCase):
         self.node.run("key", "grant", "guest", "--triggers", "4")
         self.node.run("add", "lab/app", *self.guest, *fleet.USER, "--restart", "always", "--where", "no=where",
                       *(f"--env=V{i}={'x' * 1000}" for i in range(25)), "--", "true")
+        self.expect("key guest", "runs per second")
+
+    def test_so_does_a_condition_that_stays_false(self):
+        self.start()
+        self.node.run("key", "grant", "guest", "--triggers", "4")
+        self.node.run("add", "lab/app", *self.guest, *fleet.USER, "--when", "command=false", "--wait-limit", "1h", "--", "true")
+        self.node.run("run", "lab/app")
         self.expect("key guest", "runs per second")
 
     def test_so_does_the_search_for_a_node(self):

@@ -138,6 +138,19 @@ static void deleting_a_job_releases_its_run_requests(void **state)
     }
 }
 
+static void a_worker_brings_two_budgets(void **state)
+{
+    (void)state;
+    const struct envelope_signer guest = add_guest(10);
+    const struct node_id key = node_id_of(&guest.key);
+    fx.table.shares.budget.count = 8;
+    assert_int_equal(submit(support_define(&fx, &fx.alice, "a", 1, 1)), 0);
+    assert_int_equal(request_until_refused(&guest, "a"), 8);
+    assert_true(table_shares_admit_upload(&fx.table.shares, &fx.trust.log, &key, 0));
+    fx.table.shares.budget.count = 4;
+    assert_false(table_shares_admit_upload(&fx.table.shares, &fx.trust.log, &key, 0));
+}
+
 static void excess_merges_alike_in_any_order(void **state)
 {
     (void)state;
@@ -281,6 +294,7 @@ int main(void)
         TEST(job_that_is_paused_very_often_can_be_resumed_and_deleted),
         TEST(restricted_key_fills_only_its_share),
         TEST(deleting_a_job_releases_its_run_requests),
+        TEST(a_worker_brings_two_budgets),
         TEST(excess_merges_alike_in_any_order),
         TEST(conflicts_are_limited_alike_in_any_order),
         TEST(earlier_pauses_do_not_slow_the_next),

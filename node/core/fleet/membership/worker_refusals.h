@@ -24,6 +24,8 @@ struct worker_refusal {            // all times are monotonic, or 0 for never
     uint64_t job_ms;
     struct rate_limiter limiters[2]; // of the bytes of runs, and of output
     uint64_t throttled_ms;
+    struct node_id full_key; // the key whose share had no room for a record of the worker
+    uint64_t full_ms;
 };
 
 struct worker_refusals {

@@ -379,6 +379,10 @@ static void find_refused_workers(const struct api *api, struct problem_list *fou
             problem_add(found, subject, reason_make(REASON_FINDING_RECORDS_IGNORED, name, entry->job));
         if (is_within(api, entry->throttled_ms, WORKER_THROTTLED_MS))
             problem_add(found, subject, reason_make(REASON_FINDING_WORKER_THROTTLED, name));
+        const struct authority_log_operator *key =
+            authority_log_find_operator(&api->self->authority, &entry->full_key);
+        if (key && is_within(api, entry->full_ms, WORKER_THROTTLED_MS))
+            problem_add(found, subject, reason_make(REASON_FINDING_UPLOAD_WAITS, name, key->name));
     }
 }
 

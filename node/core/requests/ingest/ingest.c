@@ -440,13 +440,17 @@ static bool refuse_beyond_share(struct ingest *ingest, const struct node_id *wor
     struct table_record_fields fields;
     if (envelope_parse(record, &envelope) || !find_key(ingest, &envelope))
         return false;
-    const struct record_id id = ingest_id(ingest, &envelope);
+    struct record_id id = ingest_id(ingest, &envelope);
     if (table_find_record(table, &id) || table_record_read(&envelope, &arena, &fields))
         return false;
     if (table_shares_admit_upload(&table->shares, &ingest->self->authority, &envelope.signer,
                                   table_record_weigh(&fields)))
         return false;
-    worker_refuse(ingest->fleet, worker, WORKER_SIGNED_RECORD, envelope.kind);
+    if (envelope_verify(&envelope, &ingest->self->fleet, find_key(ingest, &envelope), &id))
+        return false; // it is refused as a forgery, which must not put the blame on the key
+    struct worker_refusal *refusal = worker_refusals_get(ingest->fleet, worker);
+    refusal->full_key = envelope.signer;
+    refusal->full_ms = ingest->self->now_ms;
     return true;
 }
 
