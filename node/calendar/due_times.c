@@ -312,3 +312,9 @@ int64_t due_offset_ms(uint64_t span_ms, const char *job, const struct node_id *n
         number = number << 8 | hash.b[i];
     return (int64_t)(number % (span_ms + 1));
 }
+
+bool due_has_local_cause(const struct definition *definition)
+{
+    return due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_ENSURE) ||
+           due_count_kind(definition, DEFINITION_FILE) || due_count_kind(definition, DEFINITION_STREAM);
+}

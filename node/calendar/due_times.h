@@ -31,6 +31,8 @@ bool due_has_calendar(const struct definition_trigger *trigger);
 // kind.
 size_t due_count_calendars(const struct definition *definition);
 size_t due_count_kind(const struct definition *definition, enum definition_trigger_kind kind);
+// Returns true if a trigger has causes that only the node sees on which they occur.
+bool due_has_local_cause(const struct definition *definition);
 // Returns true if the trigger needs a correct wall clock. `cron` and `at` triggers do; intervals do not.
 bool due_needs_clock(const struct definition_trigger *trigger);
 

@@ -54,9 +54,8 @@ static bool has_local_trigger(const struct definition *definition)
 
 static const char *check_ensure(const struct definition *definition)
 {
-    for (size_t i = 0; definition->trigger_count > 1 && i < definition->trigger_count; i++)
-        if (definition->triggers[i].ensures)
-            return "a job with `ensure` cannot have another trigger";
+    if (definition->trigger_count > 1 && due_count_kind(definition, DEFINITION_ENSURE))
+        return "a job with `ensure` cannot have another trigger";
     if (definition_is_ensured(definition) &&
         (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ALL))
         return "with `ensure` each node runs the job by itself, so `shards` and `spread` do not apply";
@@ -68,7 +67,7 @@ static const char *check_ensure(const struct definition *definition)
 static const char *check_fanout(const struct definition *definition)
 {
     const enum spread_kind kind = definition->fanout.kind;
-    const bool has_releases = definition_is_service(definition) || definition_is_ensured(definition);
+    const bool has_releases = definition_has_releases(definition);
     if (definition->stages.kind && (definition->stages.kind != SPREAD_ROLLING || !has_releases ||
                                     definition->spread != DEFINITION_SPREAD_ALL))
         return "only a service on all nodes or a job with `ensure` gets its versions in stages";

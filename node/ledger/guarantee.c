@@ -4,13 +4,9 @@
 
 const char *guarantee_undated_kind(const struct definition_trigger *trigger)
 {
-    static const char *const NAMES[] = {[DEFINITION_BOOT] = "boot",
-                                        [DEFINITION_MEMBER] = "member",
-                                        [DEFINITION_FILE] = "file",
-                                        [DEFINITION_STREAM] = "stream",
-                                        [DEFINITION_ALERT] = "alert"};
-    if (trigger->ensures)
-        return "ensure";
+    static const char *const NAMES[] = {
+        [DEFINITION_BOOT] = "boot", [DEFINITION_ENSURE] = "ensure", [DEFINITION_MEMBER] = "member",
+        [DEFINITION_FILE] = "file", [DEFINITION_STREAM] = "stream", [DEFINITION_ALERT] = "alert"};
     if (trigger->restarts)
         return "restart";
     return (size_t)trigger->kind < COUNT_OF(NAMES) ? NAMES[trigger->kind] : NULL;

@@ -82,6 +82,7 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
         break;
     case DEFINITION_NONE:
     case DEFINITION_BOOT:
+    case DEFINITION_ENSURE:
         break;
     case DEFINITION_MEMBER:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_MEMBER_ALL);
@@ -99,9 +100,23 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
     }
 }
 
-static void definition_check_trigger(struct codec *codec, void *out)
+// The format has `ensure` as a flag of a boot trigger, because 1.0 refuses to store an unknown kind.
+static void definition_write_trigger(const void *in, struct arena *scratch, void *message)
 {
-    const struct definition_trigger *trigger = out;
+    (void)scratch;
+    Katydid__Definition__Trigger *out = message;
+    out->ensures = ((const struct definition_trigger *)in)->kind == DEFINITION_ENSURE;
+    if (out->ensures)
+        out->kind = DEFINITION_BOOT;
+}
+
+static void definition_read_trigger(struct codec *codec, void *out)
+{
+    struct definition_trigger *trigger = out;
+    if (((const Katydid__Definition__Trigger *)codec->message)->ensures) {
+        codec_check(codec, trigger->kind == DEFINITION_BOOT);
+        trigger->kind = DEFINITION_ENSURE;
+    }
     for (size_t i = 1; i < trigger->instant_count; i++)
         codec_check(codec, trigger->instants_ms[i] > trigger->instants_ms[i - 1]);
     for (size_t i = 0; i < trigger->job_count; i++) {
@@ -124,7 +139,6 @@ static const struct codec_field TRIGGER_FIELDS[] = {
     CODEC_TEXT_OR_NULL(7, struct definition_trigger, name, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(8, struct definition_trigger, from_end),
     CODEC_ANY(640, struct definition_trigger, restarts),
-    CODEC_ANY(860, struct definition_trigger, ensures),
     CODEC_TEXT_OR_NULL(641, struct definition_trigger, command, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(9, struct definition_trigger, from, 0, DEFINITION_FROM_ANY),
     CODEC_LABELS(10, struct definition_trigger, where),
@@ -139,7 +153,8 @@ static const struct codec_field TRIGGER_FIELDS[] = {
     CODEC_SPAN(20, struct definition_trigger, delay_ms),
 };
 static const struct codec_record TRIGGER = {CODEC_ROWS(TRIGGER_FIELDS, struct definition_trigger),
-                                            .read = definition_check_trigger};
+                                            .read = definition_read_trigger,
+                                            .write = definition_write_trigger};
 
 static void definition_check_blackout(struct codec *codec, void *out)
 {
@@ -407,9 +422,9 @@ static void definition_check(struct codec *codec, void *out)
         const struct definition_trigger *trigger = &definition->triggers[i];
         codec_check(codec,
                     !trigger->restarts || (definition->trigger_count == 1 && !definition->fanout.kind));
-        codec_check(codec, !trigger->ensures ||
-                               (trigger->kind == DEFINITION_BOOT && definition->trigger_count == 1 &&
-                                definition->spread == DEFINITION_SPREAD_ALL));
+        codec_check(codec,
+                    trigger->kind != DEFINITION_ENSURE ||
+                        (definition->trigger_count == 1 && definition->spread == DEFINITION_SPREAD_ALL));
         codec_check(codec,
                     trigger->kind != DEFINITION_STREAM || trigger == definition_find_stream(definition));
     }

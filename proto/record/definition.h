@@ -27,6 +27,7 @@ enum definition_trigger_kind {
     DEFINITION_FILE,
     DEFINITION_ALERT,
     DEFINITION_STREAM,
+    DEFINITION_ENSURE, // once per version on each node; the job's only trigger
 };
 enum definition_from { DEFINITION_FROM_OPERATORS, DEFINITION_FROM_NODES, DEFINITION_FROM_ANY };
 enum definition_outcome { DEFINITION_OUTCOME_OK, DEFINITION_OUTCOME_NOT_OK, DEFINITION_OUTCOME_ANY };
@@ -96,7 +97,6 @@ struct definition_trigger {
     // For `every` triggers: measure the interval from the end of the previous run instead of from anchor_ms
     bool from_end;
     bool restarts;              // with `from_end`: the job is a service, and this is its only trigger
-    bool ensures;               // for boot triggers: once per version instead; this is the job's only trigger
     const char *command;        // for stream triggers: the shell command whose lines start runs
     const int64_t *instants_ms; // for `at` triggers: the times at which to run, strictly ascending
     size_t instant_count;
@@ -364,6 +364,8 @@ bool definition_needs_kill_settings(const struct definition *definition);
 bool definition_is_service(const struct definition *definition);
 // Returns true if the job has `ensure` (node/core/jobs/causes/ensured_versions.h).
 bool definition_is_ensured(const struct definition *definition);
+bool definition_has_releases(
+    const struct definition *definition); // a service or `ensure`; its edits are rolled out
 bool definition_needs_rollouts(const struct definition *definition); // see FEATURES_ROLLOUTS
 // Returns true if `fallback` can start for the runs of `current`: both are services or have `ensure`, with
 // one trigger.

@@ -17,7 +17,12 @@ bool definition_is_service(const struct definition *definition)
 
 bool definition_is_ensured(const struct definition *definition)
 {
-    return definition->trigger_count && definition->triggers[0].ensures;
+    return definition->trigger_count && definition->triggers[0].kind == DEFINITION_ENSURE;
+}
+
+bool definition_has_releases(const struct definition *definition)
+{
+    return definition_is_service(definition) || definition_is_ensured(definition);
 }
 
 const struct definition_trigger *definition_find_stream(const struct definition *definition)

@@ -71,9 +71,12 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
     case DEFINITION_AFTER:
         add_after(&phrase, trigger);
         break;
+    case DEFINITION_ENSURE:
+        phrase_add(&phrase, "ensure");
+        break;
     case DEFINITION_BOOT:
         duration_print(trigger->delay_ms, duration);
-        phrase_add(&phrase, trigger->ensures ? "ensure" : trigger->delay_ms ? "boot + %s" : "boot", duration);
+        phrase_add(&phrase, trigger->delay_ms ? "boot + %s" : "boot", duration);
         break;
     case DEFINITION_MEMBER:
         add_member(&phrase, trigger);

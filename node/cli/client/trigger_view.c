@@ -144,11 +144,13 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         if (window_is_set(trigger))
             explain_window(definition, trigger, zone, &phrase);
         return;
+    case DEFINITION_ENSURE:
+        phrase_add(&phrase, "once per version on each node, also on those that come later");
+        return;
     case DEFINITION_BOOT:
         add_duration(&phrase, "", trigger->delay_ms);
-        phrase_add(&phrase, trigger->ensures ? "once per version on each node, also on those that come later"
-                            : trigger->delay_ms ? " after a machine it may run on has booted"
-                                                : "when a machine it may run on has booted");
+        phrase_add(&phrase, trigger->delay_ms ? " after a machine it may run on has booted"
+                                              : "when a machine it may run on has booted");
         return;
     case DEFINITION_MEMBER:
         explain_member(trigger, &phrase);

@@ -47,11 +47,6 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     return bytes_equal(buffer_view(&encoded), body) || job_change_is_none(definition, base);
 }
 
-bool job_change_has_releases(const struct definition *definition)
-{
-    return definition_is_service(definition) || definition_is_ensured(definition);
-}
-
 void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp)
 {
     definition->incarnation = incarnation;
@@ -65,7 +60,7 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->relaxed_since = 0;
     definition->trigger_id_count = 0;
     definition->retry_since = 0;
-    definition->release = job_change_has_releases(definition) ? stamp : 0;
+    definition->release = definition_has_releases(definition) ? stamp : 0;
     definition->fallback = (struct hash){0};
 }
 
@@ -114,7 +109,7 @@ static void set_release(struct definition *definition, const struct job_change_b
     const bool is_same = hash_equal(&wanted, &present) && before->release && !repeats;
     // Pause, edit and resume is the way to make sure that the old version does not run again.
     const bool is_clean_break = base->is_paused && !is_same && !definition_needs_rollouts(definition);
-    definition->release = !job_change_has_releases(definition) ? 0
+    definition->release = !definition_has_releases(definition) ? 0
                           : is_same                            ? before->release
                                                                : definition->stamp;
     const struct hash inherited = base->drops_fallback ? (struct hash){0} : before->fallback;

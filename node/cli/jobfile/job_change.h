@@ -19,7 +19,6 @@ bool job_change_is_none(const struct definition *definition, const struct defini
 bool job_change_is_signed(const struct definition *definition, const struct definition *base,
                           struct bytes body);
 
-bool job_change_has_releases(const struct definition *definition); // it is a service, or has `ensure`
 void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp);
 // What an edit is based on: the job's previous version, and any conflicting versions that the new version
 // replaces.

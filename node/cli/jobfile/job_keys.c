@@ -57,7 +57,6 @@ static void print_shell(struct buffer *out, const void *record)
 
 static bool read_ensure(struct job_reading *reading, const struct job_file_node *node)
 {
-    reading->trigger->ensures = true;
     reading->definition->spread = DEFINITION_SPREAD_ALL;
     return (node->text && strcmp(node->text, "true") == 0) ||
            job_reading_fail(reading, node, "expected `true`");
@@ -282,7 +281,7 @@ const struct job_key job_keys[] = {
     {"ensure", NULL, TYPE(TEXT, 0),
      OPTION("ensure", NULL, "run once per version of the job on every matching node, also on nodes that join or "
             "return later"),
-     .trigger = DEFINITION_BOOT, .read = read_ensure, .print = job_trigger_print_boot},
+     .trigger = DEFINITION_ENSURE, .read = read_ensure, .print = job_trigger_print_boot},
     {"member", "on", TRIGGER(WORDS, changes, DEFINITION_MEMBER_ALL),
      OPTION("member", "join|leave|dead", "run when a node joins, leaves or is declared dead", REPEATABLE),
      JOB_KEY_REPLACES, DEFINITION_MEMBER},

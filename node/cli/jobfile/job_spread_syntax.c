@@ -66,7 +66,7 @@ bool job_spread_check_rolling(struct job_reading *reading, const struct job_file
     definition->spread = DEFINITION_SPREAD_ONE;
     definition->fanout.kind = SPREAD_ROLLING;
     definition->fanout.batch_count += !job_file_find(node, "batch");
-    if (job_change_has_releases(definition)) { // its releases roll out, and not its runs
+    if (definition_has_releases(definition)) { // its releases roll out, and not its runs
         definition->spread = DEFINITION_SPREAD_ALL;
         definition->stages = definition->fanout;
         definition->fanout = (struct spread){0};

@@ -48,8 +48,6 @@ static void print_triggers(struct buffer *out, const struct job_key *key, const 
 {
     if (definition_is_service(definition) != (strcmp(key->name, "restart") == 0))
         return; // `restart` and `every` share a kind of trigger
-    if (definition_is_ensured(definition) != (strcmp(key->name, "ensure") == 0))
-        return; // so do `ensure` and `boot`
     size_t count = key->flags & JOB_KEY_INPUT_ONLY ? 0 : due_count_kind(definition, key->trigger);
     bool is_list = count > 1 || (count && key->field->kind == JOB_FIELD_INSTANTS);
     for (size_t i = 0, printed = 0; printed < count; i++) {

@@ -268,10 +268,10 @@ int demand_check_among(struct session *session, const struct definition *definit
     if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition) &&
         !definition_has_files(definition) && !definition->is_serial_chain && !definition->finally &&
         !definition->when.count && !definition_needs_rollouts(definition) &&
-        !job_change_has_releases(definition))
+        !definition_has_releases(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
-    if (job_change_has_releases(definition))
+    if (definition_has_releases(definition))
         RETURN_IF_ERROR(check_rollout(session, definition, nodes));
     RETURN_IF_ERROR(check_serial_chain(definition, nodes));
     warn_unknown_nodes(definition, nodes);

@@ -46,9 +46,9 @@ static void describe_trigger(struct object out, const void *item)
         object_text(out, "restart", "always");
     if (object_has(out, trigger->kind == DEFINITION_STREAM))
         object_text(out, "stream", trigger->command);
-    if (object_has(out, trigger->ensures))
+    if (object_has(out, trigger->kind == DEFINITION_ENSURE))
         object_bool(out, "ensure", true);
-    if (object_has(out, trigger->kind == DEFINITION_BOOT && !trigger->ensures))
+    if (object_has(out, trigger->kind == DEFINITION_BOOT))
         object_count(out, "boot_delay_ms", trigger->delay_ms);
     if (object_has(out, trigger->kind == DEFINITION_MEMBER))
         object_flags(out, "member", definition_member_changes, trigger->changes);

@@ -179,7 +179,9 @@ static void complete_trigger_key(struct check *check, const struct definition_tr
 {
     const struct definition *definition = &check->definition;
     struct replay_guard_key *key = &check->key;
-    key->pool = pool_of(check, "trigger", trigger->kind);
+    // The journals of 1.1 have these two kinds in one pool.
+    key->pool =
+        pool_of(check, "trigger", trigger->kind == DEFINITION_ENSURE ? DEFINITION_BOOT : trigger->kind);
     key->due_ms = key->due_ms ? key->due_ms : check->event_ms;
     // The hourly limit is enforced by counting entries.
     key->reserved_count =
@@ -189,6 +191,7 @@ static void complete_trigger_key(struct check *check, const struct definition_tr
                                            : definition_catch_up_ms(definition, INT64_MAX)) +
         (int64_t)(definition->jitter_ms + definition->catch_up_spread_ms + trigger->expires_ms);
     switch (trigger->kind) {
+    case DEFINITION_ENSURE:
     case DEFINITION_BOOT:
         key->expires_ms = INT64_MAX; // a boot remains a valid cause for as long as the node is up
         key->dating = REPLAY_GUARD_BY_START;

@@ -471,7 +471,9 @@ static int verify_cause(struct check *check, const struct definition_trigger *tr
     case DEFINITION_AFTER:
         return verify_upstream(check, trigger);
     case DEFINITION_BOOT:
-        return trigger->ensures ? verify_version(check) : verify_boot(check, trigger);
+        return verify_boot(check, trigger);
+    case DEFINITION_ENSURE:
+        return verify_version(check);
     case DEFINITION_FILE:
         return verify_file(check, trigger);
     case DEFINITION_STREAM:

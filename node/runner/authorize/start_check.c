@@ -188,7 +188,7 @@ static int rule_definition(struct check *check)
     if (definition_find_unmet_need(definition))
         return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));
     for (size_t i = 0; i < definition->trigger_count; i++)
-        if (definition->triggers[i].kind > DEFINITION_STREAM)
+        if (definition->triggers[i].kind > DEFINITION_ENSURE)
             return check_deny(check, REASON_TRIGGER_UNSUPPORTED);
     return 0;
 }
@@ -313,6 +313,7 @@ static struct definition_due find_due(const struct check *check)
     case DEFINITION_EVENT:
         return (struct definition_due){check->event_ms, !check->event->is_from_node};
     case DEFINITION_BOOT:
+    case DEFINITION_ENSURE:
     case DEFINITION_FILE:
     case DEFINITION_STREAM:
         return (struct definition_due){check->event_ms, false};

@@ -135,7 +135,7 @@ void gate_prepare(struct gate gate, const struct hash *definition)
         check.rule = FRAME_RULE_PENDING;
         outcome = check_deny_for(&check, context.refusal);
     }
-    if (!outcome && !definition_is_service(&check.definition) && !definition_is_ensured(&check.definition))
+    if (!outcome && !definition_has_releases(&check.definition))
         outcome = check_deny(&check, REASON_TRIGGER_UNSUPPORTED); // its condition command is not due
     if (!outcome)
         outcome = check_secrets(&check);

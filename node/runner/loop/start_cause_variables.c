@@ -41,16 +41,14 @@
 static const char *cause_text(const struct check *check)
 {
     static const char *const texts[] = {
-        [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
-        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "alert",
-        [DEFINITION_STREAM] = "stream",
+        [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after",   [DEFINITION_BOOT] = "boot",
+        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",     [DEFINITION_ALERT] = "alert",
+        [DEFINITION_STREAM] = "stream", [DEFINITION_ENSURE] = "ensure",
     };
     if (check_is_manual(check))
         return run_request_is_retry(&check->request->request) ? "retry" : "manual";
     if (check_is_backfill(check))
         return "backfill";
-    if (definition_is_ensured(&check->definition))
-        return "ensure";
     enum definition_trigger_kind kind = trigger_by_number(&check->definition, check->start->trigger)->kind;
     return TEXT_AT(texts, kind, check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule");
 }

@@ -40,7 +40,7 @@ static const char *time_of(const struct definition *definition)
 // Signs and stores the next version of the job in session->view.
 static int put_job(struct session *session, struct definition job, struct bytes binaries)
 {
-    static const struct definition_trigger ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+    static const struct definition_trigger ENSURE = {.kind = DEFINITION_ENSURE};
     CLEANUP(attachments_deinit) struct attachments attachments = {0};
     struct job_change_base base;
     memcpy(job.namespace_name, NAMESPACE, sizeof NAMESPACE);

@@ -619,7 +619,7 @@ static int await_rollouts(struct plan *plan)
 {
     int status = COMMAND_DONE;
     for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
-        if (job_change_has_releases(&step->wanted->definition) &&
+        if (definition_has_releases(&step->wanted->definition) &&
             rollout_view_wait(&plan->session, step->job, step->wanted->definition.release) != COMMAND_DONE)
             status = COMMAND_FAILED;
     return status;

@@ -266,7 +266,8 @@ static int find_old_node(struct repeat *repeat, char ret_name[NAME_SIZE])
 static int64_t find_order_ms(const struct repeat *repeat)
 {
     const struct run_request *request = &repeat->request;
-    if (trigger_by_number(&repeat->session.view.signed_.definition, repeat->run->trigger)->ensures)
+    if (trigger_by_number(&repeat->session.view.signed_.definition, repeat->run->trigger)->kind ==
+        DEFINITION_ENSURE)
         return 0;
     int64_t order_ms = repeat->run->order_ms;
     for (size_t i = 0; i < repeat->tasks.count; i++)

@@ -433,9 +433,10 @@ int retry_cause_copy(struct repeat *repeat)
         return copy_upstream(repeat);
     if (trigger && trigger->kind == DEFINITION_FILE)
         return ask_for_files(repeat);
+    if (trigger && trigger->kind == DEFINITION_ENSURE)
+        return COMMAND_DONE;
     if (trigger && trigger->kind == DEFINITION_BOOT) {
-        if (!trigger->ensures)
-            repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
+        repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
         return COMMAND_DONE;
     }
     const bool is_due_time = run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&

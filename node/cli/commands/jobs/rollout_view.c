@@ -102,7 +102,7 @@ void rollout_view_notice_rejected(const struct job_view *view)
 int rollout_view_check_options(const struct command_line *line, const struct definition *definition)
 {
     const bool repeats = command_line_has(line, "again");
-    if (job_change_has_releases(definition) || !(repeats || command_line_has(line, "wait-rollout")))
+    if (definition_has_releases(definition) || !(repeats || command_line_has(line, "wait-rollout")))
         return COMMAND_DONE;
     return print_usage("%s needs a job with --restart always or --ensure",
                        repeats ? "--again" : "--wait without `any` or `all`");

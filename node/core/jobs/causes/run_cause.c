@@ -39,7 +39,7 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger = run_version_init_trigger(&version, sources->jobs, job, key);
-    if (!trigger || trigger->kind != DEFINITION_BOOT || trigger->ensures)
+    if (!trigger || trigger->kind != DEFINITION_BOOT)
         return sources->self->wall_ms;
     return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, trigger->delay_ms);
 }
@@ -145,6 +145,7 @@ enum frame_cause cause_kind(const struct trigger_sources *sources, const struct 
                             const struct attempts_key *key)
 {
     switch (run_version_trigger_kind(sources->jobs, job, key)) {
+    case DEFINITION_ENSURE:
     case DEFINITION_BOOT:
         return FRAME_BOOT;
     case DEFINITION_MEMBER:
@@ -253,9 +254,9 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
         if (change)
             start->member = change->member;
         return change != NULL;
+    case DEFINITION_ENSURE:
+        return job->rollout && rollout_find_ensured(sources->jobs, job, &key->cause);
     case DEFINITION_BOOT: // the run of an earlier boot is not repeated; this boot has its own
-        if (job->spec.is_ensured)
-            return job->rollout && rollout_find_ensured(sources->jobs, job, &key->cause);
         boot = boot_cause(sources->check.boot, &sources->self->id);
         return hash_equal(&boot, &key->cause);
     default:
@@ -269,8 +270,8 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
     if (run_kind_of_key(key) != RUN_EVENT || !run_version_is_of_schedule(job, key))
         return NULL;
     enum definition_trigger_kind kind = run_version_trigger_kind(sources->jobs, job, key);
-    bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
-                             kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
+    bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_ENSURE ||
+                             kind == DEFINITION_FILE || kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
     return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
 }
 
@@ -279,7 +280,9 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
 {
     switch (run_version_trigger_kind(sources->jobs, job, key)) {
     case DEFINITION_BOOT:
-        return reason_make(job->spec.is_ensured ? REASON_BY_ENSURE : REASON_BY_BOOT);
+        return reason_make(REASON_BY_BOOT);
+    case DEFINITION_ENSURE:
+        return reason_make(REASON_BY_ENSURE);
     case DEFINITION_EVENT:
         return custom_events_explain(sources, &key->cause);
     case DEFINITION_MEMBER:

@@ -100,7 +100,7 @@ struct job_rollout *rollout_refresh(struct jobs *jobs, struct job *job)
     struct self *self = jobs->self;
     struct job_rollout *rollout = job->rollout;
     const uint64_t generation = self->table.generation + self->directory.generation;
-    if (!job->row || !(job->spec.is_service || job->spec.is_ensured)) {
+    if (!job->row || !job->spec.has_releases) {
         if (rollout) {
             timer_stop(&self->timers, &rollout->timer);
             if (self->is_loaded)
@@ -266,7 +266,7 @@ bool rollout_has_turn(const struct jobs *jobs, const struct job *job)
     default:
         if (rollout_is_staged(job))
             return has_succeeded && is_idle && rollout->own.phase != ROLLOUT_BLOCKED;
-        return rollout->own.phase == ROLLOUT_READY || is_idle || job->spec.is_ensured;
+        return rollout->own.phase == ROLLOUT_READY || is_idle || !job->spec.is_service;
     }
 }
 
@@ -286,7 +286,7 @@ const struct rollout_version *rollout_choose(const struct jobs *jobs, const stru
         return NULL; // the rollout may have ended while this node was offline
     if (rollout_has_turn(jobs, job))
         return &rollout->current;
-    if (job->spec.is_ensured)
+    if (!job->spec.is_service)
         return has_fallback(jobs, rollout) && owes_fallback(rollout) ? &rollout->fallback : NULL;
     if (has_committed_release(rollout))
         return &rollout->current;

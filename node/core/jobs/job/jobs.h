@@ -158,7 +158,7 @@ struct job_spec {
     bool runs_anywhere;  // no node selector, resource demand, secret or required feature
     bool needs_clock;    // only a node with a trusted clock may own the job
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
-    bool is_ensured;          // definition_is_ensured()
+    bool has_releases;        // definition_has_releases()
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
     bool has_cron;            // a trigger, window or blackout has a cron expression
     bool awaits_compile;      // left for jobs_compile_deferred()

@@ -52,9 +52,7 @@ struct run_origin run_record_find_origin(const struct jobs *jobs, const struct j
     visit_upstream(&walk, job, trigger);
     for (size_t next = 0; !origin && next < walk.count; next++) {
         const struct definition *step = jobs_definition(jobs, walk.queue[next]);
-        if (wanted ? walk.queue[next] == wanted
-                   : due_count_kind(step, DEFINITION_FILE) || due_count_kind(step, DEFINITION_STREAM) ||
-                         due_count_kind(step, DEFINITION_BOOT))
+        if (wanted ? walk.queue[next] == wanted : due_has_local_cause(step))
             origin = walk.queue[next];
         for (size_t i = 0; i < step->trigger_count; i++)
             visit_upstream(&walk, walk.queue[next], &step->triggers[i]);

@@ -169,8 +169,7 @@ static struct definition_due find_due(const struct subject *of, const struct def
         const struct table_record *request = table_find_record(&self->table, &(struct record_id){key->cause});
         return request ? (struct definition_due){stamp_wall_ms(request->stamp), true} : never;
     }
-    if (trigger_by_number(definition, key->trigger)->kind == DEFINITION_NONE ||
-        definition_is_ensured(definition))
+    if (trigger_by_number(definition, key->trigger)->kind == DEFINITION_NONE)
         return never;
     const struct definition_trigger *trigger = trigger_by_number(definition, key->trigger);
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);

@@ -359,7 +359,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, spec).needs_clock = needs_clock(definition);
     OWN(job, spec).is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
     OWN(job, spec).is_service = definition_is_service(definition);
-    OWN(job, spec).is_ensured = definition_is_ensured(definition);
+    OWN(job, spec).has_releases = definition_has_releases(definition);
     OWN(job, spec).takes_upstream_files = definition->files.takes_upstream;
     OWN(job, spec).has_each = definition_has_each(definition);
     OWN(job, spec).zone_tag = jobs_zone_tag(definition);

@@ -85,8 +85,7 @@ static int64_t allowance_ms(const struct search *search, const struct attempts_k
     if (search->job->spec.expect_within_ms)
         return 0;
     const struct definition *definition = jobs_definition(search->schedule->jobs, search->job);
-    const bool is_of_boot =
-        !search->job->spec.is_ensured && trigger_by_number(definition, key->trigger)->kind == DEFINITION_BOOT;
+    const bool is_of_boot = trigger_by_number(definition, key->trigger)->kind == DEFINITION_BOOT;
     if (!definition->time_limit_ms ||
         (definition->time_limit_ms == DEFINITION_TIME_LIMIT_MS_NONE && !is_of_boot))
         return DEFINITION_TIME_LIMIT_MS_DEFAULT;
@@ -343,8 +342,7 @@ static void find_offline_task(struct search *search)
             !jobs_runs_on(jobs, job, id))
             continue;
         const struct definition *definition = jobs_definition(jobs, job);
-        if (!due_count_kind(definition, DEFINITION_FILE) && !due_count_kind(definition, DEFINITION_BOOT) &&
-            !definition_find_stream(definition))
+        if (!due_has_local_cause(definition))
             add(search, since_ms,
                 reason_make(REASON_OVERDUE_NODE_OFFLINE, fleet_node_name(fleet, id)).packed);
     }

@@ -170,10 +170,10 @@ void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run
     struct job_rollout *rollout = rollout_refresh(schedule->jobs, job);
     if (!rollout || !run_version_is_of_schedule(job, &run->key))
         return;
-    const struct rollout_version *version = job->spec.is_ensured
+    const struct rollout_version *version = !job->spec.is_service
                                                 ? rollout_find_ensured(schedule->jobs, job, &run->key.cause)
                                                 : rollout_choose(schedule->jobs, job);
-    if (!version && job->spec.is_ensured) // a manual run
+    if (!version && !job->spec.is_service) // a manual run
         return;
     if (!version) // the start was claimed before the edit
         version = rollout->fallback_selects_self ? &rollout->fallback : &rollout->current;
@@ -208,10 +208,10 @@ void trial_on_result(struct schedule *schedule, struct job *job, const struct ru
         rollout->prepare_ms = schedule->self->now_ms + RECHECK_MS;
         move(schedule, job, ROLLOUT_BLOCKED, run->ended.reason);
     }
-    if (job->spec.is_ensured && run_id_equal(&run->id, &rollout->own.run) &&
+    if (!job->spec.is_service && run_id_equal(&run->id, &rollout->own.run) &&
         rollout->own.phase == ROLLOUT_TRIAL)
         reason_copy(rollout->reason, sizeof rollout->reason, run->ended.reason); // for review_ensured()
-    if (job->spec.is_ensured || find_difference(run, rollout) ||
+    if (!job->spec.is_service || find_difference(run, rollout) ||
         !(result->status == LEDGER_OK || ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE)))
         return;
     if (rollout->own.phase ==
@@ -293,7 +293,7 @@ uint64_t trial_review(struct schedule *schedule, struct job *job)
     struct job_rollout *rollout = job->rollout;
     const bool is_rejected = rollout->record.outcome == ROLLOUT_REJECTED;
     uint64_t next_ms = is_rejected ? review_rejection(schedule, job) : UINT64_MAX;
-    if (job->spec.is_ensured)
+    if (!job->spec.is_service)
         review_ensured(schedule, job);
     else if (schedule->self->now_ms >= rollout->begun_ms + CONTACT_MS)
         rollout->is_informed = true;

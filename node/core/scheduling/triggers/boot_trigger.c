@@ -52,8 +52,8 @@ void triggers_scan_boot(struct schedule *schedule, struct job *job)
             .stamp = stamp_of_wall_ms(boot_due_ms(self->wall_ms, self->boottime_ns, 0)),
             .expires_ms = ready_ms + (int64_t)trigger->delay_ms + CAUSE_BOOT_MS - 1,
             .expired = REASON_CONST(BOOT_EXPIRED)};
-        if (trigger->kind != DEFINITION_BOOT || trigger->ensures ||
-            attempts_is_handled(&job->attempts, &row.key) || cause_ran_before_edit(job, &row.key))
+        if (trigger->kind != DEFINITION_BOOT || attempts_is_handled(&job->attempts, &row.key) ||
+            cause_ran_before_edit(job, &row.key))
             continue;
         const bool has_expired = self->wall_ms > row.expires_ms;
         OWN(job, events).awaits_boot |= !has_expired;

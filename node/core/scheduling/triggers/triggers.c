@@ -54,7 +54,7 @@ void triggers_scan(struct schedule *schedule, struct job *job)
     JOBS_WORK_ON(schedule->jobs, job);
     if (job->events.awaits_boot)
         triggers_scan_boot(schedule, job);
-    if (job->spec.is_ensured && job->ownership.role == OWNER_STATE_OWNER)
+    if (job->spec.has_releases && job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_service)
         triggers_scan_ensure(schedule, job);
     dependency_trigger_scan(schedule, job);
     for (uint16_t i = 0; job->spec.has_alert_trigger && i < job->trigger_count; i++)

@@ -4,7 +4,7 @@
 #include "proto/record/definition.h"
 #include "tests/sim/world/scenario.h"
 
-static const struct definition_trigger ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+static const struct definition_trigger ENSURE = {.kind = DEFINITION_ENSURE};
 
 static void define(struct sim *sim, uint64_t version, struct sim_job job)
 {

@@ -10,7 +10,7 @@ static const struct definition_trigger ALWAYS = {.kind = DEFINITION_EVERY,
                                                  .period_ms = 1000,
                                                  .from_end = true,
                                                  .restarts = true},
-                                       ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+                                       ENSURE = {.kind = DEFINITION_ENSURE};
 static const struct sim_job SERVICE = {.waits = &ALWAYS,
                                        .every_ms = 1000,
                                        .from_end = true,

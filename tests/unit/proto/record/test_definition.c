@@ -319,7 +319,7 @@ static void each_trigger_kind_has_required_fields(void **state)
     assert_false(trigger_is_accepted(
         (struct definition_trigger){.kind = DEFINITION_FILE, .changes = 1, .path = "srv"}));
     assert_false(trigger_is_accepted((struct definition_trigger){.kind = (enum definition_trigger_kind)0}));
-    assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_STREAM + 1}));
+    assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_ENSURE + 1}));
     assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_STREAM}));
     assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_BOOT, .restarts = true}));
     assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_ALERT}));

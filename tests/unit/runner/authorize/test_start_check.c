@@ -315,7 +315,7 @@ static void ensure_allows_a_few_starts_of_the_current_version(void **state)
     struct world *world = *state;
     const struct envelope_signer alice = support_signer(&world->trust.fleet, SUPPORT_ALICE);
     struct definition definition = support_definition("app");
-    definition.triggers = &(struct definition_trigger){.kind = DEFINITION_BOOT, .ensures = true};
+    definition.triggers = &(struct definition_trigger){.kind = DEFINITION_ENSURE};
     definition.spread = DEFINITION_SPREAD_ALL;
     snprintf(definition.user, sizeof definition.user, "%s", getpwuid(geteuid())->pw_name);
     world->start = (struct frame_start){.cause = FRAME_BOOT,
@@ -352,7 +352,7 @@ static const struct definition_trigger SERVICE = {.kind = DEFINITION_EVERY,
                                                   .period_ms = 1000,
                                                   .from_end = true,
                                                   .restarts = true},
-                                       ENSURE = {.kind = DEFINITION_BOOT, .ensures = true};
+                                       ENSURE = {.kind = DEFINITION_ENSURE};
 
 static void feed_entry(struct world *world, struct authority_entry entry)
 {
