@@ -66,8 +66,10 @@ class Releases(fleet_case.FleetCase):
             trials.add(self.rollout()["nodes"][0]["run"])
             self.assertEqual(len(trials), count)
         self.assertNotIn("broken", self.hub.run("revert", "app", "--print").stdout)
+        failed, = self.hub.ask("set", "app", "--wait", status=FAILED)["rollouts"]
         self.hub.run("revert", "app", "--wait")
-        self.hub.run("apply", "-", "--wait", stdin=exported.replace("false", "true"))
+        good, = self.hub.ask("apply", "-", "--wait", stdin=exported.replace("false", "true"))["rollouts"]
+        self.assertEqual([(each["name"], each["rollout"]["state"]) for each in (failed, good)], [("app", "rejected"), ("app", "succeeded")])
         self.expect(state="succeeded", summary="v7 on 2", fallback_version=6)
 
     def test_wait_gives_a_new_node_time_to_appear(self):

@@ -193,16 +193,19 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
         sign_definition(&session.signer, &job->definition, GATE_TYPED, session_add(&session), &id));
     RETURN_IF_ERROR(session_put(&session));
     file_changes_remember(&session, job);
-    const int status = attachments_replicate(&attachments, &session.client);
-    RESULT_SHOW(json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",
-                          document_number(definition->incarnation), "record", document_hex(&id, sizeof id),
-                          "next", next_document(preview)),
-                print_added(line, job, preview, name_short_job(name)));
+    int status = attachments_replicate(&attachments, &session.client);
+    json_auto_t *document = json_object();
+    RESULT_ADD(document,
+               json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",
+                         document_number(definition->incarnation), "record", document_hex(&id, sizeof id),
+                         "next", next_document(preview)),
+               print_added(line, job, preview, name_short_job(name)));
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
     warn_preflight(&session, definition, name);
-    RETURN_IF_ERROR(status);
-    return command_line_has(line, "wait-rollout") ? rollout_view_wait(&session, name, definition->release)
-                                                  : COMMAND_DONE;
+    if (status == COMMAND_DONE && command_line_has(line, "wait-rollout"))
+        status = rollout_view_wait(&session, name, definition->release, document);
+    RESULT_FINISH(json_incref(document));
+    return status;
 }
 
 int commands_add(const struct command_line *line)

@@ -592,6 +592,18 @@ static void notice_active(const struct plan *plan, size_t unchecked_count)
                      unchecked_count);
 }
 
+// Also waits for unchanged jobs, so that a repeated deployment gives the same result.
+static int await_rollouts(struct plan *plan, json_t *document)
+{
+    int status = COMMAND_DONE;
+    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
+        if (definition_has_releases(&step->wanted->definition) &&
+            rollout_view_wait(&plan->session, step->job, step->wanted->definition.release, document) !=
+                COMMAND_DONE)
+            status = COMMAND_FAILED;
+    return status;
+}
+
 static int execute_plan(const struct command_line *line, struct plan *plan)
 {
     bool is_dry = command_line_has(line, "dry-run");
@@ -605,24 +617,17 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
     if (status != COMMAND_DONE || plan->session.is_printing)
         return status;
     status = attachments_replicate(&plan->attachments, &plan->session.client);
-    RESULT_SHOW(plan_document(line, plan, !is_dry), print_plan(plan, is_dry ? "--dry-run" : ""));
+    json_auto_t *document = json_object();
+    RESULT_ADD(document, plan_document(line, plan, !is_dry), print_plan(plan, is_dry ? "--dry-run" : ""));
     notice_active(plan, unchecked_count);
     warn_never_due(plan);
     if (!is_dry)
         warn_other_nodes(plan);
+    if (status == COMMAND_DONE && command_line_has(line, "wait"))
+        status = await_rollouts(plan, document);
+    RESULT_FINISH(json_incref(document));
     return command_line_has(line, "exit-code") && plan->totals[STEP_UNCHANGED] < plan->count ? COMMAND_DRIFT
                                                                                              : status;
-}
-
-// Also waits for unchanged jobs, so that a repeated deployment gives the same result.
-static int await_rollouts(struct plan *plan)
-{
-    int status = COMMAND_DONE;
-    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
-        if (definition_has_releases(&step->wanted->definition) &&
-            rollout_view_wait(&plan->session, step->job, step->wanted->definition.release) != COMMAND_DONE)
-            status = COMMAND_FAILED;
-    return status;
 }
 
 static int read_files(const struct command_line *line, struct job_set *set)
@@ -670,6 +675,5 @@ int apply_run(const struct command_line *line, const struct apply_revert *revert
     RETURN_IF_ERROR(make_plan(line, &plan));
     RETURN_IF_ERROR(check_cycles(&plan));
     RETURN_IF_ERROR(check_nodes(&plan));
-    RETURN_IF_ERROR(execute_plan(line, &plan));
-    return waits ? await_rollouts(&plan) : COMMAND_DONE;
+    return execute_plan(line, &plan);
 }

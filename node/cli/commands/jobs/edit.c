@@ -42,6 +42,7 @@ struct editing {
     char path[64];         // temporary file; kept on failure so that the user's edits are not lost
     struct job_change_base base;
     uint64_t release; // of the job after the command
+    json_t *document; // for --json; empty until there is a result
     struct attachments attachments;
     struct buffer before; // owned: the job's YAML before the change
     struct job_set set;   // owned: the job as parsed after the change
@@ -122,10 +123,11 @@ static void print_change(const char *name, const struct definition *base, const 
 static void print_result(const struct editing *editing, const struct definition *definition, bool is_changed)
 {
     const char *name = name_short_job(editing->view->job);
-    RESULT_SHOW(json_pack("{s:s, s:o, s:b}", "name", name, "version", document_number(definition->version),
-                          "changed", is_changed),
-                is_changed ? print_change(name, editing->base.definition, definition)
-                           : print_line("unchanged %s", name));
+    RESULT_ADD(editing->document,
+               json_pack("{s:s, s:o, s:b}", "name", name, "version", document_number(definition->version),
+                         "changed", is_changed),
+               is_changed ? print_change(name, editing->base.definition, definition)
+                          : print_line("unchanged %s", name));
 }
 
 // Returns true, and prints "unchanged", if there is nothing to sign. An identical job must still be signed
@@ -288,7 +290,8 @@ static int set(struct editing *editing)
 static int change(const struct command_line *line, int (*how)(struct editing *))
 {
     CLEANUP(session_close) struct session session = {0};
-    struct editing editing = {.line = line, .session = &session, .view = &session.view};
+    json_auto_t *document = json_object();
+    struct editing editing = {.line = line, .document = document, .session = &session, .view = &session.view};
     int status = session_open_job(line, SCOPE_DEFINE, &session);
     if (status == COMMAND_DONE)
         status = job_view_check_supported(&session.view);
@@ -302,7 +305,9 @@ static int change(const struct command_line *line, int (*how)(struct editing *))
     if (status == COMMAND_DONE)
         status = attachments_replicate(&editing.attachments, &session.client);
     if (status == COMMAND_DONE && command_line_has(line, "wait-rollout"))
-        status = rollout_view_wait(&session, session.view.job, editing.release);
+        status = rollout_view_wait(&session, session.view.job, editing.release, document);
+    if (json_object_size(document))
+        RESULT_FINISH(json_incref(document));
     attachments_deinit(&editing.attachments);
     buffer_deinit(&editing.before);
     job_set_deinit(&editing.set);

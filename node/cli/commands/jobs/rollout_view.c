@@ -215,7 +215,21 @@ static bool explain_delay(const struct control_job *row)
     return true;
 }
 
-int rollout_view_wait(struct session *session, const char *job, uint64_t release)
+static void describe_outcome(struct object out, const void *item)
+{
+    const struct control_job *row = item;
+    object_job(out, "name", row->job);
+    rollout_json_describe(out, &row->rollout);
+}
+
+static void add_outcome(json_t *document, const struct control_job *row)
+{
+    if (!json_object_get(document, "rollouts"))
+        json_object_set_new(document, "rollouts", json_array());
+    json_array_append_new(json_object_get(document, "rollouts"), object_build(describe_outcome, row, NULL));
+}
+
+int rollout_view_wait(struct session *session, const char *job, uint64_t release, json_t *document)
 {
     enum control_rollout_state state = CONTROL_ROLLOUT_NONE;
     uint64_t overdue_ms = UINT64_MAX;
@@ -229,10 +243,13 @@ int rollout_view_wait(struct session *session, const char *job, uint64_t release
         progress_bar_erase();
         RETURN_IF_ERROR(status);
         const char *obstacle = find_obstacle(&view, release, is_overdue);
+        const bool is_over = obstacle || has_ended(&view, is_overdue && view.row->rollout.state == state);
+        if (is_over && view.row)
+            add_outcome(document, view.row);
         if (obstacle)
             return print_failure("%s: stopped waiting for the rollout: %s", name_short_job(job), obstacle);
         const struct control_rollout *rollout = &view.row->rollout;
-        if (has_ended(&view, is_overdue && rollout->state == state))
+        if (is_over)
             return report_outcome(&session->client, &view);
         if (is_overdue && !is_explained)
             is_explained = explain_delay(view.row);

@@ -12,7 +12,8 @@ void rollout_view_notice_rejected(const struct job_view *view);
 int rollout_view_check_options(const struct command_line *line,
                                const struct definition *definition) WARN_UNUSED;
 // Waits for the outcome of the job's `release` (as in its definition), and reports it on stderr. Returns
-// COMMAND_DONE only if it has succeeded.
-int rollout_view_wait(struct session *session, const char *job, uint64_t release) WARN_UNUSED;
+// COMMAND_DONE only if it has succeeded. Adds that outcome to `rollouts` in the command's `document`.
+int rollout_view_wait(struct session *session, const char *job, uint64_t release,
+                      json_t *document) WARN_UNUSED;
 
 #endif
