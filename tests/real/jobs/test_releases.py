@@ -127,6 +127,14 @@ class Releases(fleet_case.FleetCase):
         self.hub.run("set", "app", "--shell", ":", "--wait")
         self.assertNotIn("broken", self.hub.run("revert", "app", "--print").stdout)
 
+    def test_the_last_good_version_keeps_its_secret(self):
+        self.hub.run("secret", "set", "key", stdin="first")
+        self.hub.add("app", "--ensure", "--rollback", "--secret", "KEY=key", "--shell", "true", "--wait")
+        self.hub.run("set", "app", "--unset", "secret", "--shell", "false", "--wait", status=FAILED)
+        self.assertIn("used by app", self.hub.run("secret", "rm", "key", status=FAILED).stderr)
+        self.hub.run("set", "app", "--shell", ":", "--wait")
+        self.hub.run("secret", "rm", "key")
+
     def test_a_first_version_on_trial_is_no_fallback(self):
         self.hub.add("app", "--restart", "always", "--check", "false", "--check-within", "10m", "--shell", "sleep 600")
         self.assertIn("none to go back to", self.hub.run("set", "app", "--env", "V=2").stderr)

@@ -14,20 +14,35 @@
 #include "node/os/clock.h"
 #include "proto/base/typo_suggestion.h"
 
-// Adds the job to `context`, a JSON object with an array of job names for each secret in use.
-static int add_user(void *context, const struct job_view *view)
+struct search {
+    const struct trust *trust;
+    json_t *users; // has an array of job names for each secret in use
+};
+
+static void add_version(json_t *users, const struct definition *job, json_t *job_name)
 {
-    const struct definition *job = &view->signed_.definition;
-    json_auto_t *job_name = document_text(name_short_job(view->job));
     for (size_t i = 0; i < job->secret_count + (job->webhook.secret[0] != 0); i++) {
         const struct secret_name name = secrets_name(
             job->namespace_name, i < job->secret_count ? job->secrets[i].name : job->webhook.secret);
-        if (!json_object_get(context, name.text))
-            json_object_set_new(context, name.text, json_array());
-        json_t *jobs = json_object_get(context, name.text);
+        if (!json_object_get(users, name.text))
+            json_object_set_new(users, name.text, json_array());
+        json_t *jobs = json_object_get(users, name.text);
         if (json_array_get(jobs, json_array_size(jobs) - 1) != job_name)
             json_array_append(jobs, job_name);
     }
+}
+
+// The last good version counts while a node runs it, or may have to go back to it.
+static int add_user(void *context, const struct job_view *view)
+{
+    const struct search *search = context;
+    const struct control_rollout *rollout = &view->row->rollout;
+    json_auto_t *job_name = document_text(name_short_job(view->job));
+    CLEANUP(trust_close_definition) struct trust_definition good = {0};
+    add_version(search->users, &view->signed_.definition, job_name);
+    if (rollout->fallback.size &&
+        trust_open_definition(search->trust, view->job, rollout->fallback, &good) == COMMAND_DONE)
+        add_version(search->users, &good.definition, job_name);
     return COMMAND_DONE;
 }
 
@@ -114,7 +129,8 @@ static void print_list(const struct secret_command *command, const json_t *items
 static int list(struct secret_command *command)
 {
     json_auto_t *users = json_object(), *items = json_array();
-    RETURN_IF_ERROR(job_view_each(&command->session.client, &command->session.trust, add_user, users));
+    RETURN_IF_ERROR(job_view_each(&command->session.client, &command->session.trust, add_user,
+                                  &(struct search){&command->session.trust, users}));
     for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));)
         if (entry->active)
             json_array_append_new(items, describe(command, entry, users));
@@ -143,7 +159,8 @@ static int remove_secret(struct secret_command *command)
     struct session *session = &command->session;
     const char *name = command->shown.text;
     json_auto_t *users = json_object();
-    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, add_user, users));
+    RETURN_IF_ERROR(
+        job_view_each(&session->client, &session->trust, add_user, &(struct search){&session->trust, users}));
     json_auto_t *jobs = users_of(users, name);
     AUTO_FREE char *job_names = secrets_join(jobs);
     if (job_names[0] && !command_line_has(command->line, "yes"))

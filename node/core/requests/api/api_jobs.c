@@ -223,6 +223,9 @@ void api_job_reply(struct api *api, const struct answer *answer, const struct jo
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply reply = build_signed_reply(api, job, NULL);
     reply.is.job.rollout = rollout_reply_build(api->ingest->schedule, job, false, &arena);
+    struct control_rollout *rollout = &reply.is.job.rollout;
+    if (rollout->state != CONTROL_ROLLOUT_SUCCEEDED || rollout->ok_count < rollout->total_count)
+        rollout->fallback = find_fallback(job); // a listing has it only while nodes need it
     reply_job(api, answer, job, reply);
 }
 
