@@ -64,7 +64,13 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
     const bool is_edited = !hash_equal(&origin.settings, &item->window.origin.settings);
     const bool has_old_files = stream_command_is_active(&item->command) &&
                                !hash_equal(&item->attached, &check->definition.files.attached.hash);
-    if (is_edited || has_old_files) {
+    // The same command of the same key runs on until its new files are unpacked.
+    const bool may_run_on =
+        !is_edited && !check->user_error && node_id_equal(&origin.signer, &item->window.origin.signer);
+    if (stream_command_is_active(&item->command) && !has_old_files)
+        item->files_wait = (struct streams_files_wait){0};
+    if (is_edited ||
+        (has_old_files && (!may_run_on || start_files_for_stream(runner, check, &item->files_wait)))) {
         stream_command_stop(&item->command);
         item->too_long_until_ms = 0;
     }

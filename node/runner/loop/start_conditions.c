@@ -2,6 +2,7 @@
 // the journal.
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
+#include <string.h>
 
 static uint8_t check_sensors(struct runner *runner, struct check *check)
 {
@@ -16,10 +17,21 @@ static uint8_t check_sensors(struct runner *runner, struct check *check)
                                        &check->reason)];
 }
 
+// A stream's command runs whatever the conditions are, so it cannot wait for files unless it has earlier
+// ones.
+static bool is_stream_down(const struct runner *runner, const struct check *check)
+{
+    for (size_t i = 0; i < runner->streams.count; i++) {
+        const struct streams_item *item = runner->streams.items[i];
+        if (stream_command_is_active(&item->command) && strcmp(item->window.job, check->occurrence.job) == 0)
+            return false;
+    }
+    return definition_find_stream(&check->definition);
+}
+
 uint8_t start_check_download(struct runner *runner, struct check *check)
 {
-    // A stream's command runs whatever the conditions are, so it needs its files.
-    const uint8_t rule = definition_find_stream(&check->definition) ? 0 : check_sensors(runner, check);
+    const uint8_t rule = is_stream_down(runner, check) ? 0 : check_sensors(runner, check);
     if (rule && rule != FRAME_RULE_PENDING)
         staged_pause(&runner->staged, &check->entry->id);
     return rule;

@@ -162,6 +162,18 @@ class Staging(FilesCase):
         one.run("set", "s", "--attach", feed, "--attach", self.write("data", b"2"))
         fleet.wait_until(lambda: log.read_bytes() == b"112", 60, "the command restarts with the new files")
 
+    def test_the_new_files_of_a_running_stream_obey_conditions(self):
+        one = self.fleet.first_node()
+        log = pathlib.Path(self.write("log", b""))
+        one.add("s", "--node", "one", "--stream", f"trap 'printf x >> {log}' TERM; cat data >> {log}; sleep 999 & wait",
+                "--attach", self.write("data", b"1"), "--when", "link=absent0", "--", "true")
+        fleet.wait_until(lambda: log.read_bytes() == b"1", 60, "the first files come anyway")
+        one.run("set", "s", "--attach", self.write("data", b"2"))
+        fleet.wait_until(lambda: one.ask("show", "s")["problem_code"] == "stream_waits_for_files", 60, "the wait is reported")
+        self.assertEqual(log.read_bytes(), b"1")
+        one.run("set", "s", "--unset", "when")
+        fleet.wait_until(lambda: log.read_bytes() == b"1x2", 60, "the command switches")
+
     def test_a_stream_says_that_it_waits_for_its_files(self):
         one = self.fleet.first_node()
         options = "--attach", self.write("data", b"1")
