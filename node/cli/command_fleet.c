@@ -92,10 +92,12 @@ static const struct command_option UPGRADE[] = {
     {"dry-run", NULL, .help = "list the nodes, but change nothing"},
     {"allow-downgrade", NULL, .help = "also install the binaries on nodes that run a newer version"},
     {"within", "DUR",
-     .help = "let the rollout itself wait this long for offline nodes, as --node needs; at most 7d"},
+     .help = "let the rollout itself wait this long for offline nodes; at most 7d, which is the default with "
+             "--node"},
     {"check", "COMMAND",
      .help = "a shell command that must succeed under the new version, or the node goes back"},
     {"check-within", "DUR", .help = "repeat the check for this long; at most 5m", .default_text = "30s"},
+    {"rollback", NULL, .help = "beyond --max-failures, also take back the nodes that have passed"},
     {"canary", "N", .help = "upgrade this many nodes first", .default_text = "1"},
     {"rolling", "N|P%", .help = "then upgrade this many at a time", .default_text = "25%"},
     {"rolling-wait", "DUR", .help = "wait this long between batches"},

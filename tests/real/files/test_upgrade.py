@@ -157,7 +157,7 @@ class Upgrade(fleet_case.FleetCase):
         worker = self.fleet.join("worker", one, "--worker", start=False)
         versions = [digit + NEW[1:] for digit in "78"]
         for version in versions:
-            one.run("upgrade", self.release((NEW, version)), "--node", "worker", "--within", "1h", status=fleet.PARTIAL)
+            one.run("upgrade", self.release((NEW, version)), "--node", "worker", status=fleet.PARTIAL)
         worker.start()
         rows = wait_until(lambda: len(rows := [row for row in one.ended(None) if row["outcome"] != "missed"]) == 2 and rows, 120, "both end")
         self.assertEqual(([row["outcome"] for row in rows], version_of(worker)), (["ok", "ok"], versions[1]))
@@ -172,8 +172,17 @@ class Upgrade(fleet_case.FleetCase):
         wait_until(lambda: len(one.ended(job)) == 3, 120, "each node has run the job")
         self.assertEqual(([version_of(node) for node in nodes], len(one.ended(job, "ok"))), ([good, good, NEW], 3))
         self.assertNotIn(job, one.run("export").stdout)
+        self.assertIn("not the wanted version", one.run("upgrade", self.release(), "--node", "ahead").stderr)
         one.run("set", job, "--time-limit", "2h", status=FAILED)
         one.run("rm", job)
+
+    def test_rollback_takes_back_the_nodes_that_the_upgrade_has_switched(self):
+        a, folder = self.fleet.first_node("a"), self.release()
+        nodes = [a, self.fleet.join("b", a, "--worker", binary=f"{folder}/{OWN}"), self.fleet.join("c", a, "--worker")]
+        self.await_fleet(a)
+        answer = a.ask("upgrade", folder, "--canary", "3", "--rollback", "--check", "test $KATYDID_NODE != c", "--check-within", "1s", status=FAILED)
+        self.assertEqual(states(answer), {"a": "ok", "b": "ok", "c": "failed"})
+        self.assertEqual([version_of(node) for node in nodes], [OLD, NEW, OLD])
 
     def test_a_node_that_runs_the_binary_downloads_nothing(self):
         one = self.fleet.first_node()
@@ -249,7 +258,7 @@ class Upgrade(fleet_case.FleetCase):
         subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", worker.directory], check=True)
         worker.prefix = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--pdeathsig=keep"]
         foreign = DAMAGED + os.urandom(2 * os.path.getsize(f"{self.release()}/{OWN}"))
-        one.run("upgrade", self.release(content=foreign, name=FOREIGN), "--node", "worker", "--within", "1h", status=fleet.PARTIAL)
+        one.run("upgrade", self.release(content=foreign, name=FOREIGN), "--node", "worker", status=fleet.PARTIAL)
         peer = one.network_process()
 
         def written_bytes():

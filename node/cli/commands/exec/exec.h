@@ -18,7 +18,7 @@ struct exec_upgrade { // what makes the command an upgrade
     // Called when the command has ended, also after Ctrl-C or a lost connection. Returns a command_status.
     int (*on_ended)(const struct exec_upgrade *upgrade, struct session *session, const struct definition *run,
                     const struct exec_nodes *nodes);
-    const void *context;
+    void *context;
 };
 
 struct exec_copy { // what makes the command a copy; the callbacks return a command_status

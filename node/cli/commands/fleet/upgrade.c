@@ -3,16 +3,19 @@
 #include <errno.h>
 #include <sodium.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/commands/fleet/upgrade_step.h"
 #include "node/cli/commands/fleet/upgrade_wanted.h"
+#include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/node_selection.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/exec/spawn.h"
@@ -20,12 +23,16 @@
 #include "proto/base/text.h"
 #include "proto/base/time_text.h"
 
-enum { HEAD_COUNT = 4, RELEASE_SIZE_MAX = 512 << 20, CHECK_MS_MAX = HOT_UPGRADE_TRIAL_MS / 2 };
+enum { HEAD_COUNT = 4, CHECK_MS_MAX = HOT_UPGRADE_TRIAL_MS / 2 };
+
+#define OWN_OPTIONS "check,check-within,rollback" // `exec` would take these for those of a job
 
 struct release {
     const char *folder;
     const char *check;    // or NULL
     const char *sum_list; // for UPGRADE_STEP_SUMS
+    bool rolls_back, must_undo;
+    char time[INSTANT_TEXT_SIZE];
     struct arena arena;
     struct buffer sums, content;
     bool has_binary[FEATURES_PLATFORM_COUNT];
@@ -45,9 +52,9 @@ static int load(struct release *release, const char *name, struct buffer *out)
 {
     const char *path = arena_text_format(&release->arena, "%s/%s", release->folder, name);
     const size_t before = out->size;
-    int error = safe_path_load(path, RELEASE_SIZE_MAX, out);
+    int error = safe_path_load(path, UPGRADE_STEP_SIZE_MAX, out);
     if (!error)
-        error = out->size > RELEASE_SIZE_MAX ? -EFBIG : out->size == before ? -ENODATA : 0;
+        error = out->size > UPGRADE_STEP_SIZE_MAX ? -EFBIG : out->size == before ? -ENODATA : 0;
     return error && error != -ENOENT && error != -ENOTDIR ? print_failure("%s: %s", path, strerror(-error))
                                                           : COMMAND_DONE;
 }
@@ -70,6 +77,9 @@ static int add_binary(struct release *release, enum features_platform platform)
     if (release->check &&
         !memmem(content->data + offset, size, UPGRADE_STEP_CHECK, strlen(UPGRADE_STEP_CHECK)))
         return print_failure("%s is too old to run a check; leave out --check", name);
+    if (release->rolls_back &&
+        !memmem(content->data + offset, size, UPGRADE_STEP_UNDO, strlen(UPGRADE_STEP_UNDO)))
+        return print_failure("%s is too old to go back on request; leave out --rollback", name);
     release->sum_list =
         arena_text_format(&release->arena, "%s%s,", release->sum_list, print_hex(sum, sizeof sum).text);
     release->has_binary[platform] = true;
@@ -100,24 +110,45 @@ static void add_variable(struct command_line *exec, const char *name, const char
     exec_add_option(exec, "--env", arena_text_format(arena, "%s=%s", name, value), arena);
 }
 
-// Gives the step its variables. They replace the options of the check, which would make it the job's own.
-static int add_variables(struct command_line *exec, struct release *release)
+// Returns the line without the options in the comma-separated list, and with the defaults of those that it
+// lacks.
+static struct command_line line_for_exec(const struct command_line *line, const char *omitted,
+                                         struct release *release)
 {
-    const struct command_line line = *exec;
+    // The runner replaces the user with the agent's own.
+    static const char *const DEFAULTS[][2] = {
+        {"--canary", "1"}, {"--rolling", "25%"}, {"--user", "root"}, {"--workers", ""}, {"--no-stdin", ""}};
+    struct command_line exec = *line;
+    exec.values = NULL;
+    exec.value_count = 0;
+    exec.rest = release->words;
+    exec.rest_count = release->word_count;
+    for (const struct command_value *value = line->values; value < line->values + line->value_count; value++)
+        if (!name_is_listed(value->option->name, omitted))
+            exec.values =
+                job_file_extend(&release->arena, exec.values, &exec.value_count, value, sizeof *value);
+    for (size_t i = 0; i < COUNT_OF(DEFAULTS); i++)
+        if (!command_line_has(line, DEFAULTS[i][0] + 2) && !name_is_listed(DEFAULTS[i][0] + 2, omitted))
+            exec_add_option(&exec, DEFAULTS[i][0], DEFAULTS[i][1], &release->arena);
+    // Where no wanted version will follow, the run itself waits for offline nodes.
+    if (!command_line_has(line, "within") &&
+        (release->must_undo || command_line_has(line, "node") ||
+         node_selection_strip(line, &release->arena).value_count < line->value_count))
+        exec_add_option(&exec, "--within", "7d", &release->arena);
+    instant_print(clock_wall_ms(), release->time);
+    add_variable(&exec, UPGRADE_STEP_TIME, release->time, &release->arena);
+    return exec;
+}
+
+// Gives the step its variables. They replace the options of the check, which would make it the job's own.
+static int add_variables(const struct command_line *line, struct command_line *exec, struct release *release)
+{
     struct arena *arena = &release->arena;
     uint64_t check_ms = DEFINITION_CHECK_MS_DEFAULT;
-    char now[INSTANT_TEXT_SIZE];
-    RETURN_IF_ERROR(option_duration(&line, "check-within", &check_ms));
-    if (command_line_has(&line, "check-within") &&
+    RETURN_IF_ERROR(option_duration(line, "check-within", &check_ms));
+    if (command_line_has(line, "check-within") &&
         (!release->check || check_ms < 1000 || check_ms > CHECK_MS_MAX))
         return print_usage("--check-within needs --check, and must be between 1s and 5m");
-    exec->values = NULL;
-    exec->value_count = 0;
-    for (const struct command_value *value = line.values; value < line.values + line.value_count; value++)
-        if (!text_starts_with(value->option->name, "check"))
-            exec->values = job_file_extend(arena, exec->values, &exec->value_count, value, sizeof *value);
-    instant_print(clock_wall_ms(), now);
-    add_variable(exec, UPGRADE_STEP_TIME, now, arena);
     add_variable(exec, UPGRADE_STEP_SUMS, release->sum_list, arena);
     if (release->check) {
         add_variable(exec, UPGRADE_STEP_CHECK, release->check, arena);
@@ -126,15 +157,41 @@ static int add_variables(struct command_line *exec, struct release *release)
     return COMMAND_DONE;
 }
 
+static int on_ended(const struct exec_upgrade *upgrade, struct session *session, const struct definition *run,
+                    const struct exec_nodes *nodes)
+{
+    struct release *release = upgrade->context;
+    release->must_undo = release->rolls_back && upgrade_wanted_judge(run, nodes) == PLAN_STOP &&
+                         exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_OFFLINE) > 0;
+    if (!release->must_undo)
+        return upgrade_wanted_update(upgrade, session, run, nodes);
+    transient_run_cancel(session, nodes->job); // a `resume` would leave out the nodes that have gone back
+    return session_put(session);
+}
+
+// Has the nodes that have passed go back in stages. The upgrade has failed, so this report goes to standard
+// error.
+static int undo(const struct command_line *line, struct release *release)
+{
+    const struct print_text time = print_format("%s", release->time);
+    release->word_count = HEAD_COUNT; // without binaries, a step of 1.1 leaves its node alone
+    struct command_line exec = line_for_exec(line, OWN_OPTIONS ",canary,max-failures,rolling-wait", release);
+    exec_add_option(&exec, "--max-failures", "100%", &release->arena);
+    add_variable(&exec, UPGRADE_STEP_UNDO, time.text, &release->arena);
+    fflush(stdout);
+    dup2(STDERR_FILENO, STDOUT_FILENO);
+    print_notice("the upgrade has failed; the nodes that have passed go back");
+    (void)exec_run(&exec, &(struct exec_upgrade){.excuse = excuse, .context = release}, NULL);
+    return COMMAND_FAILED;
+}
+
 int commands_upgrade(const struct command_line *line)
 {
-    // The runner replaces the user with the agent's own.
-    static const char *const DEFAULTS[][2] = {
-        {"--canary", "1"}, {"--rolling", "25%"}, {"--user", "root"}, {"--workers", ""}, {"--no-stdin", ""}};
     CLEANUP(release_deinit)
     struct release release = {.folder = command_line_argument(line, 0),
                               .check = command_line_find(line, "check"),
                               .sum_list = "",
+                              .rolls_back = command_line_has(line, "rollback"),
                               .arena.ceiling = SIZE_MAX,
                               .words = {SPAWN_OWN_PROGRAM, HOT_UPGRADE_STEP},
                               .word_count = HEAD_COUNT};
@@ -145,8 +202,7 @@ int commands_upgrade(const struct command_line *line)
         return print_failure("%s is not a folder with binaries named like katydid-amd64 or katydid-arm64",
                              release.folder);
     const struct bytes content = buffer_view(&release.content);
-    const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, upgrade_wanted_update,
-                                         &release};
+    const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, on_ended, &release};
     const struct print_text hash = print_hex(&upgrade.ref.hash, HASH_SIZE),
                             size = print_format("%zu", content.size);
     release.words[2] = hash.text;
@@ -154,12 +210,8 @@ int commands_upgrade(const struct command_line *line)
     if (command_line_has(line, "allow-downgrade"))
         release.words[release.word_count++] = UPGRADE_STEP_DOWNGRADE;
 
-    struct command_line exec = *line;
-    RETURN_IF_ERROR(add_variables(&exec, &release));
-    exec.rest = release.words;
-    exec.rest_count = release.word_count;
-    for (size_t i = 0; i < COUNT_OF(DEFAULTS); i++)
-        if (!command_line_has(line, DEFAULTS[i][0] + 2))
-            exec_add_option(&exec, DEFAULTS[i][0], DEFAULTS[i][1], &release.arena);
-    return exec_run(&exec, &upgrade, NULL);
+    struct command_line exec = line_for_exec(line, OWN_OPTIONS, &release);
+    RETURN_IF_ERROR(add_variables(line, &exec, &release));
+    const int status = exec_run(&exec, &upgrade, NULL);
+    return release.must_undo ? undo(line, &release) : status;
 }

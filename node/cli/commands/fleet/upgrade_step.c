@@ -28,8 +28,9 @@
 #include "proto/base/version.h"
 #include "proto/record/transient_job.h"
 
-#define LOCK      "upgrade.lock" // in DIR/bin; unless it is empty, 1.1 ignores the wanted version
-#define LATEST    "upgrade.time" // likewise; the time of the latest command that has succeeded
+#define LOCK      "upgrade.lock"     // in DIR/bin; unless it is empty, 1.1 ignores the wanted version
+#define LATEST    "upgrade.time"     // likewise; the time of the latest command that has succeeded
+#define SWITCHED  "upgrade.switched" // and of the latest that has changed the program
 #define REHEARSAL "KATYDID_REHEARSAL"
 #define UNCHANGED "; the agent keeps its version"
 
@@ -91,15 +92,15 @@ static bool has_later_upgrade(const struct step *step, char ret_latest[INSTANT_T
     return request_order_is_later(file_read_text(step->folder, LATEST, 0, ret_latest, INSTANT_TEXT_SIZE));
 }
 
-static void note_upgrade(const struct step *step)
+static void note_upgrade(const struct step *step, const char *file)
 {
-    struct file_update update = {.directory = step->folder, .path = LATEST, .is_sole_writer = true};
+    struct file_update update = {.directory = step->folder, .path = file, .is_sole_writer = true};
     const int error =
         file_update_write(&update, bytes_of_text(request_order_own()), 0600, (uid_t)-1, (gid_t)-1);
     if (error)
-        print_notice("cannot write " PROGRAM_FOLDER "/" LATEST
-                     ", so an earlier upgrade that still waits may follow: %s",
-                     strerror(-error));
+        print_notice("cannot write " PROGRAM_FOLDER
+                     "/%s, so an earlier upgrade may follow, or this one stay despite --rollback: %s",
+                     file, strerror(-error));
 }
 
 // --- in the new program ---
@@ -168,8 +169,10 @@ static int judge_trial(struct step *step, bool needs_contact)
     step->folder = program_open_folder(step->client.directory);
     const char *health = has_later_upgrade(step, latest) ? "the node has a later upgrade"
                                                          : check_health(&step->client, needs_contact);
-    if (strcmp(health, HOT_UPGRADE_HEALTHY) == 0)
-        note_upgrade(step);
+    if (strcmp(health, HOT_UPGRADE_HEALTHY) == 0) {
+        note_upgrade(step, LATEST);
+        note_upgrade(step, SWITCHED);
+    }
     hot_upgrade_send(STDOUT_FILENO, &health, 1);
     return COMMAND_DONE;
 }
@@ -368,8 +371,23 @@ static int upgrade(struct step *step)
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(switch_program(step));
-    note_upgrade(step);
+    note_upgrade(step, LATEST);
     return COMMAND_DONE;
+}
+
+// Gives the former program a trial like any other, if the upgrade of that `time` has replaced it.
+static int undo(struct step *step, const char *time)
+{
+    char switched[INSTANT_TEXT_SIZE];
+    RETURN_IF_ERROR(lock_folder(step));
+    if (strcmp(file_read_text(step->folder, SWITCHED, 0, switched, sizeof switched), time) != 0) {
+        print_line("left alone: the upgrade has not changed it");
+        return COMMAND_DONE;
+    }
+    AUTO_FREE char *former = print_new("%s/" PROGRAM_FOLDER "/" PROGRAM_FORMER, step->client.directory);
+    const int error = file_load(former, UPGRADE_STEP_SIZE_MAX, &step->binary);
+    step->allows_downgrade = true;
+    return error ? print_failure("%s: %s" UNCHANGED, former, strerror(-error)) : switch_program(step);
 }
 
 static void step_close(struct step *step)
@@ -393,6 +411,8 @@ int upgrade_step_main(int argc, char **argv)
     request_order_set_own(getenv(UPGRADE_STEP_TIME));
     if (argc == 1) // started by run_trial()
         return judge_trial(&step, strcmp(argv[0], "connected") == 0);
+    if (getenv(UPGRADE_STEP_UNDO))
+        return undo(&step, variable(UPGRADE_STEP_UNDO));
     for (int i = 2; i + 2 < argc; i += 3)
         if (strcmp(argv[i], upgrade_step_binary(platform)) == 0) {
             if (!load_own(&step, strtoul(argv[i + 2], NULL, 10)))

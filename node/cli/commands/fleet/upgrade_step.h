@@ -12,6 +12,8 @@
 #include "proto/record/definition.h"
 #include "proto/record/features.h"
 
+enum { UPGRADE_STEP_SIZE_MAX = 512 << 20 }; // of all binaries together
+
 #define UPGRADE_STEP_DOWNGRADE "allow-downgrade"
 // Variables of the step. That of 1.1 ignores them, but passes them on to the new program, which runs the
 // check.
@@ -19,6 +21,7 @@
 #define UPGRADE_STEP_TIME     "UPGRADE_TIME"   // of the operator's command (files/request_order.h)
 #define UPGRADE_STEP_CHECK    DEFINITION_UPGRADE_CHECK
 #define UPGRADE_STEP_CHECK_MS "UPGRADE_CHECK_MS"
+#define UPGRADE_STEP_UNDO     "UPGRADE_UNDO" // the time of an upgrade: go back if that has switched this node
 
 // Fails with a message about `name` unless `binary` looks like a katydid program that can take over an agent.
 // This catches a wrong file before it is executed; it does not show who built the program.

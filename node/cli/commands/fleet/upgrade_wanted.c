@@ -14,7 +14,7 @@
 #define JOB       NAMESPACE "/" NAME
 #define NOT_KEPT  "this is not the wanted version for nodes that join later: "
 
-static bool has_succeeded(const struct definition *run, const struct exec_nodes *nodes)
+enum plan_step upgrade_wanted_judge(const struct definition *run, const struct exec_nodes *nodes)
 {
     static const enum plan_standing STANDINGS[EXEC_STATE_COUNT] = {
         [EXEC_OPEN] = PLAN_ON_TRIAL,      [EXEC_OK] = PLAN_PASSED,        [EXEC_FAILED] = PLAN_FAILED,
@@ -25,8 +25,7 @@ static bool has_succeeded(const struct definition *run, const struct exec_nodes 
             plan_add(&plan,
                      node->state == EXEC_OFFLINE && node->task.has_run ? PLAN_SILENT : STANDINGS[node->state],
                      NULL);
-    return plan_decide(&plan).step == PLAN_DONE && !nodes->is_cancelled &&
-           !reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED);
+    return plan_decide(&plan).step;
 }
 
 static const char *time_of(const struct definition *definition)
@@ -71,9 +70,12 @@ static int put_job(struct session *session, struct definition job, struct bytes 
 int upgrade_wanted_update(const struct exec_upgrade *upgrade, struct session *session,
                           const struct definition *run, const struct exec_nodes *nodes)
 {
-    if (nodes->is_listed || run->selector_count) // only a transient job can have such selectors
+    // Only a transient job can have such selectors, and a try on one node must not replace the fleet's
+    // version.
+    if (nodes->is_listed || run->selector_count || run->node[0])
         return print_status(COMMAND_DONE, NOT_KEPT "that needs an upgrade without --node, patterns and !=");
-    if (!has_succeeded(run, nodes))
+    if (upgrade_wanted_judge(run, nodes) != PLAN_DONE || nodes->is_cancelled ||
+        reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
         return print_status(COMMAND_DONE,
                             NOT_KEPT "the upgrade has not succeeded; if it still does, repeat the command");
     RETURN_IF_ERROR(session_find_job(session, JOB));

@@ -7,7 +7,10 @@
 #define NODE_CLI_COMMANDS_FLEET_UPGRADE_WANTED_H
 
 #include "node/cli/commands/exec/exec.h"
+#include "node/ledger/rollout_plan.h"
 
+// Returns where the rollout `run` stands after these outcomes.
+enum plan_step upgrade_wanted_judge(const struct definition *run, const struct exec_nodes *nodes);
 // Signs the job if `run` has succeeded, and otherwise says why not. Returns a command_status.
 int upgrade_wanted_update(const struct exec_upgrade *upgrade, struct session *session,
                           const struct definition *run, const struct exec_nodes *nodes);
