@@ -46,6 +46,7 @@ void table_shares_clear(struct table_shares *shares)
     share_deinit(&shares->superseded);
     share_deinit(&shares->triggers);
     share_deinit(&shares->recent_runs);
+    share_deinit(&shares->recent_checks);
     for (size_t i = 0; i < TABLE_SHARES_WORK_COUNT; i++) {
         share_deinit(&shares->waiting[i]);
         share_deinit(&shares->census[i]);
@@ -168,6 +169,8 @@ bool table_shares_admit(const struct table_shares *shares, const struct node_id 
 
 // --- the share of the scheduler ---
 
+enum { LATE_CHECK_MS = 15 * 1000 }; // the longest usual pause between two checks of conditions
+
 static uint64_t limit_of(const struct authority_log *log, const struct node_id *key)
 {
     return authority_log_find_operator(log, key) ? scope_trigger_limit(permission_find_scope(log, key)) : 0;
@@ -210,11 +213,30 @@ bool table_shares_must_wait(const struct table_shares *shares, const struct auth
     return used.count && share_reaches(used, (struct share_amount){.count = BURST_S * limit_of(log, key)});
 }
 
-int64_t table_shares_lead_ms(const struct table_shares *shares, const struct authority_log *log,
-                             const struct node_id *key)
+static int64_t checks_lead_ms(const struct table_shares *shares, const struct authority_log *log,
+                              const struct node_id *key)
 {
     const uint64_t limit = limit_of(log, key);
-    return limit ? (int64_t)(share_used(&shares->recent_runs, key).count * 1000 / limit) : 0;
+    return limit ? (int64_t)(share_used(&shares->recent_checks, key).count * 1000 / limit) : 0;
+}
+
+int64_t table_shares_add_check(struct table_shares *shares, const struct authority_log *log,
+                               const struct node_id *key)
+{
+    enum { RUNS_PER_CHECK = 8 }; // holds the default share to 125 checks per second
+    if (limit_of(log, key))
+        share_charge(&shares->recent_checks, &(struct share_owner){*key, SHARE_RESTRICTED},
+                     (struct share_amount){.count = RUNS_PER_CHECK});
+    return checks_lead_ms(shares, log, key);
+}
+
+static void leak(struct share_accounts *buckets, const struct authority_log *log)
+{
+    for (size_t i = buckets->count; i-- > 0;) {
+        const struct share_account account = buckets->items[i];
+        const uint64_t count = MIN_OF(account.used.count, limit_of(log, &account.owner.id));
+        share_release(buckets, &account.owner.id, (struct share_amount){.count = count});
+    }
 }
 
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census)
@@ -224,11 +246,8 @@ void table_shares_pass_second(struct table_shares *shares, const struct authorit
         shares->waiting[i] = shares->census[i];
         shares->census[i] = (struct share_accounts){0};
     }
-    for (size_t i = shares->recent_runs.count; i-- > 0;) {
-        const struct share_account account = shares->recent_runs.items[i];
-        const uint64_t count = MIN_OF(account.used.count, limit_of(log, &account.owner.id));
-        share_release(&shares->recent_runs, &account.owner.id, (struct share_amount){.count = count});
-    }
+    leak(&shares->recent_runs, log);
+    leak(&shares->recent_checks, log);
 }
 
 void table_shares_count(struct table_shares *shares, const struct node_id *key, uint64_t pending_count,
@@ -276,5 +295,7 @@ const struct share_table *table_shares_find_used_up(const struct table_shares *s
         return &SHARE_JOBS;
     if (table_shares_is_crowded(shares, log, key) || is_full(&shares->waiting[TABLE_SHARES_TASKS], log, key))
         return &SHARE_WAITING;
-    return table_shares_must_wait(shares, log, key, NULL) ? &SHARE_PACE : NULL;
+    return table_shares_must_wait(shares, log, key, NULL) || checks_lead_ms(shares, log, key) > LATE_CHECK_MS
+               ? &SHARE_PACE
+               : NULL;
 }

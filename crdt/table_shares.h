@@ -23,9 +23,9 @@ enum table_shares_work { TABLE_SHARES_RUNS, TABLE_SHARES_TASKS, TABLE_SHARES_WOR
 
 struct table_shares {
     struct share_accounts live, superseded;
-    struct share_accounts in_use;      // `live` without the obsolete run requests
-    struct share_accounts triggers;    // the weights of the live definitions
-    struct share_accounts recent_runs; // a leaky bucket for each key
+    struct share_accounts in_use;                     // `live` without the obsolete run requests
+    struct share_accounts triggers;                   // the weights of the live definitions
+    struct share_accounts recent_runs, recent_checks; // leaky buckets for each key
     // What waits in memory, by the last complete census and by the one in progress
     struct share_accounts waiting[TABLE_SHARES_WORK_COUNT], census[TABLE_SHARES_WORK_COUNT];
     struct tree charged;                 // each owner's records, in the order in which it would lose them
@@ -68,9 +68,10 @@ void table_shares_add_runs(struct table_shares *shares, const struct authority_l
 // rest to the key.
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
                             const struct node_id *key, const struct definition *job);
-// Returns how far the key is ahead of its pace. Work that is put off by as much keeps to that pace.
-int64_t table_shares_lead_ms(const struct table_shares *shares, const struct authority_log *log,
-                             const struct node_id *key);
+// Counts a check of conditions that will be repeated, and returns the least time in ms until then. Checks
+// have a pace of their own, so that they hold up no run.
+int64_t table_shares_add_check(struct table_shares *shares, const struct authority_log *log,
+                               const struct node_id *key);
 // Call once a second. `ends_census` says that all waiting work has been counted since it was last true.
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census);
 

@@ -330,6 +330,7 @@
     ROW(LOST_FINALLY_FAILED, OTHER, \
         "after a crash, the --finally command of {job:job} did not clean up: {cause:reason}" \
         "|; do that by hand, then run `katydid restart`") \
+    ROW(WAITS_FOR_WEBHOOK_SLOT, OTHER, "a slot; a webhook leaves one to other jobs") \
     ROW(WAITS_FOR_FINALLY, OTHER, "the --finally command of a lost run") \
     ROW(TRY_KILLED, OTHER, "the last try was still running") \
     ROW(FILES_UNREACHABLE, OTHER, "no reachable node has all of the files") \

@@ -115,12 +115,24 @@ class Shares(fleet_case.FleetCase):
                       *(f"--env=V{i}={'x' * 1000}" for i in range(25)), "--", "true")
         self.expect("key guest", "runs per second")
 
-    def test_so_does_a_condition_that_stays_false(self):
+    def test_conditions_that_stay_false_have_a_pace_of_their_own(self):
         self.start()
         self.node.run("key", "grant", "guest", "--triggers", "4")
-        self.node.run("add", "lab/app", *self.guest, *fleet.USER, "--when", "command=false", "--wait-limit", "1h", "--", "true")
-        self.node.run("run", "lab/app")
+        self.apply(["when: {link: absent0}, wait_limit: 1h, spread: shards 16", "note: calm"])
+        self.node.run("run", "lab/j0")
+        time.sleep(4)  # for which the shards themselves count
         self.expect("key guest", "runs per second")
+        self.node.run("run", "lab/j1", "--wait")
+
+    def test_a_webhook_leaves_a_slot(self):
+        self.start("--slots", "3")
+        self.node.add("hooked", "--busy", "allow", "--", "sleep", "600")
+        self.node.add("own", "--", "true")
+        url, = self.node.run("hook", "add", "hooked").stdout.split()
+        for body in "abcd":
+            post(url, body)
+        fleet.wait_until(lambda: "webhook" in self.node.run("queue").stdout, 30, "a request waits")
+        self.node.run("run", "own", "--wait")
 
     def test_so_does_the_search_for_a_node(self):
         self.start()

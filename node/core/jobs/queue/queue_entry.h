@@ -15,9 +15,10 @@
 
 enum queue_state { QUEUE_WAITING, QUEUE_RUNNING, QUEUE_FROZEN };
 
-struct queue_quota { // the limits of the key that signed a job; zeroed for a key without limits
-    bool is_limited; // the key's runs may not take the node's last slot
-    struct node_id signer;
+// The limits of the key that signed a job. For a key without limits, those of a webhook, or else zeroes.
+struct queue_quota {
+    bool is_limited;       // the key's runs may not take the node's last slot
+    struct node_id signer; // or an id that stands for the webhook
     uint32_t slots; // most slots that the key's running and frozen runs may hold, or 0 for no such limit
 };
 

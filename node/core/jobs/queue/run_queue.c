@@ -55,7 +55,7 @@ static void apply_quota(const struct queue *queue, const struct queue_quota *quo
 
 static void use_quota(struct queue *queue, const struct queue_lane *lane, int times)
 {
-    for (size_t i = 0; lane->quota.is_limited && i < queue->lane_count; i++)
+    for (size_t i = 0; !node_id_is_zero(&lane->quota.signer) && i < queue->lane_count; i++)
         if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
             queue->lanes[i]->quota_used += times * lane->demand.of[QUEUE_SLOTS];
 }
@@ -141,8 +141,9 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
 }
 
 // Selects the queue entries to search: all of them, only the first in each lane (a group of entries with
-// equal resource demands), or only the first frozen one in each lane.
-enum among { ALL, HEADS, FROZEN_HEADS };
+// equal resource demands), only the first frozen one in each lane, or only the first in each lane of keys
+// without limits.
+enum among { ALL, HEADS, FROZEN_HEADS, UNLIMITED_HEADS };
 
 // Returns true if the limits of their key keep the lane's waiting entries from starting or reserving
 // anything.
@@ -153,7 +154,7 @@ static bool is_barred(const struct queue_lane *lane, const struct queue_amounts 
 }
 
 // Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
-// `free` holds the unreserved resources, and is needed only for HEADS.
+// `free` holds the unreserved resources, and is not needed for ALL.
 static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
                                       enum among among, const struct queue_amounts *free)
 {
@@ -162,7 +163,9 @@ static struct queue_entry *find_after(const struct queue *queue, const struct qu
         const struct tree *tree = i % 2 ? &queue->lanes[i / 2]->frozen : &queue->lanes[i / 2]->waiting;
         if (!tree->count || (among == FROZEN_HEADS && i % 2 == 0))
             continue;
-        if (among == HEADS && i % 2 == 0 && is_barred(queue->lanes[i / 2], free))
+        if (among == UNLIMITED_HEADS && queue->lanes[i / 2]->quota.is_limited)
+            continue;
+        if (among != ALL && i % 2 == 0 && is_barred(queue->lanes[i / 2], free))
             continue;
         struct queue_entry *entry =
             last && among == ALL ? tree_find_after(tree, &last->key) : tree_find_first(tree);
@@ -587,6 +590,39 @@ static enum queue_move move_in_order(struct queue *queue, uint64_t now_ms, struc
     return QUEUE_NONE;
 }
 
+static bool can_run(const struct queue_amounts *free, const struct queue_entry *entry)
+{
+    return fits(free, entry, SHARED) && (entry->state == QUEUE_FROZEN || fits(free, entry, HELD));
+}
+
+// Returns an entry that only a reservation holds back for which a key with limits is to blame, or NULL.
+// Such a key could otherwise keep the node idle with one run that waits, or that a large demand waits for.
+static struct queue_entry *find_backfill(const struct queue *queue)
+{
+    struct queue_amounts attainable = queue->capacity, free = queue->free, for_limited = queue->free;
+    struct queue_entry *entry = NULL, *first = NULL;
+    for (size_t i = 0; i < queue->running_count; i++)
+        reserve(&attainable, queue->running[i], SHARED, queue->running[i]->lane->quota.is_limited);
+    for (int passed = 0;
+         passed < QUEUE_PASS_COUNT_MAX && (entry = find_after(queue, entry, UNLIMITED_HEADS, &free));
+         passed++) {
+        if (can_run(&free, entry))
+            return entry;
+        const bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(&free, entry, HELD);
+        reserve(&free, entry, SHARED, has_held && fits(&attainable, entry, SHARED));
+        reserve(&free, entry, HELD, is_new);
+        reserve(&for_limited, entry, SHARED, has_held);
+        reserve(&for_limited, entry, HELD, is_new);
+    }
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        const struct queue_lane *lane = queue->lanes[i];
+        entry = lane->quota.is_limited && !lane->quota_used ? tree_find_first(&lane->waiting) : NULL;
+        if (entry && can_run(&for_limited, entry) && (!first || compare_keys(&entry->key, &first->key) < 0))
+            first = entry;
+    }
+    return first;
+}
+
 // Returns the frozen run whose extra turn is due first, and stores that time in extra.check_ms.
 static struct queue_entry *find_extra(struct queue *queue)
 {
@@ -632,5 +668,11 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
         return freeze(queue, &(struct victim){.entry = extra}, now_ms, ret_entry);
     queue->next_move_ms = extra ? extra->extra_end_ms : UINT64_MAX;
     const enum queue_move made = move_in_order(queue, now_ms, ret_entry);
+    struct queue_entry *backfill =
+        made == QUEUE_NONE && queue->free.of[QUEUE_SLOTS] > 0 ? find_backfill(queue) : NULL;
+    if (backfill) {
+        struct queue_amounts free = queue->free;
+        return try_entry(queue, backfill, now_ms, &free, ret_entry);
+    }
     return made == QUEUE_NONE && !extra && queue->frozen_count ? begin_extra(queue, now_ms, ret_entry) : made;
 }

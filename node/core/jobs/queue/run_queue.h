@@ -11,6 +11,8 @@
 // - A run that demands zero slots, as an alert does, does not wait behind others.
 // - Runs of keys with limits together hold all slots but one, and each key at most its quota. Frozen runs
 //   count towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
+// - A reservation binds no key without limits if a key with limits has made it, or holds what it waits for.
+//   Nor does that of a key with limits bind another that holds no slot.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
 // - A frozen run may hold a lock that a running one waits for, so it gets extra turns: it is thawed for a

@@ -187,6 +187,7 @@ static void expel_replaced(struct ingest *ingest, const struct invite *invite)
     struct envelope envelope;
     // Any other record would evade the checks of a client's records.
     if (envelope_parse(invite->expels, &envelope) || envelope.kind != ENVELOPE_NODE ||
+        permission_has_expired(&ingest->self->authority, &envelope.signer, ingest->self->wall_ms) ||
         audit_gate_refuses(ingest->self, invite->expels))
         return;
     if (ingest_record(ingest, invite->expels, INGEST_JOINING, &result) == 0)

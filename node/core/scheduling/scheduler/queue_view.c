@@ -202,9 +202,13 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .start_ms = admission_forecast_ms(schedule->self, item->start_ms),
                            .end_ms = admission_forecast_ms(schedule->self, item->end_ms),
                            .is_guess = item->is_guess,
-                           .key_slots = queue_awaits_quota(entry) ? entry->lane->quota.slots : 0,
+                           .key_slots = queue_awaits_quota(entry) && entry->lane->quota.is_limited
+                                            ? entry->lane->quota.slots
+                                            : 0,
                            .is_slot_reserved = queue_awaits_limited_slots(&schedule->jobs->queue, entry),
-                           .waits_for = "",
+                           .waits_for = queue_awaits_quota(entry) && !entry->lane->quota.is_limited
+                                            ? REASON_CONST(WAITS_FOR_WEBHOOK_SLOT)
+                                            : "",
                            .behind = item->behind ? job_name_of(item->behind) : "",
                            .behind_priority = item->behind ? item->behind->params.priority : 0}};
     fill_run(schedule, item->entry, &reply.is.queue_entry);

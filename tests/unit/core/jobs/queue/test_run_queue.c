@@ -97,6 +97,33 @@ static void limited_keys_leave_one_slot_whatever_they_queue(void **state)
     assert_move(0, QUEUE_START, ADD("slots=1", 0, LONG, KEY(1, 0)));
 }
 
+static void a_waiting_run_of_a_limited_key_keeps_no_slot_idle(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8 memory=4K", "fifo");
+    assert_move(0, QUEUE_START, ADD("slots=2", 0, LONG));
+    (void)ADD("slots=7 memory=4K", 1, LONG, KEY(1, 0));
+    assert_move(2, QUEUE_START, ADD("memory=1K", 2, LONG));
+    assert_move(3, QUEUE_START, ADD("", 3, LONG, KEY(2, 0)));
+    (void)ADD("", 4, LONG, KEY(2, 0)); // or this key could starve the first
+    assert_move(4, QUEUE_NONE, NULL);
+}
+
+static void nor_does_a_run_that_waits_for_such_a_key(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8", "fifo");
+    struct queue_entry *holder = ADD("", 0, LONG, KEY(1, 1));
+    assert_move(0, QUEUE_START, holder);
+    (void)ADD("slots=8", 1, LONG);
+    (void)ADD("", 2, LONG, KEY(2, 0));
+    assert_move(2, QUEUE_NONE, NULL);
+    assert_move(3, QUEUE_START, ADD("", 3, LONG));
+    queue_remove(&queue, holder);
+    (void)ADD("", 4, LONG);
+    assert_move(4, QUEUE_NONE, NULL); // now the reservation holds
+}
+
 static void only_runs_needing_other_resources_may_pass(void **state)
 {
     (void)state;
@@ -531,6 +558,8 @@ int main(void)
         TEST(srtf_preempts_a_run_when_it_overruns),
         TEST(random_operations_never_overcommit_and_match_forecast),
         TEST(a_large_demand_does_not_starve),
+        TEST(a_waiting_run_of_a_limited_key_keeps_no_slot_idle),
+        TEST(nor_does_a_run_that_waits_for_such_a_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
