@@ -140,10 +140,10 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
         update_failure(bad, status, due_ms);
 }
 
-void outcomes_add_unsummarized(struct job *job, enum reason_code why, int64_t at_ms)
+void outcomes_add_incident(struct job *job, enum reason_code why, int64_t at_ms)
 {
-    ON_DEMAND(OWN(job, outcomes))->facts.unsummarized_why = why;
-    ON_DEMAND(OWN(job, outcomes))->facts.unsummarized_ms = at_ms;
+    ON_DEMAND(OWN(job, outcomes))->facts.incident_why = why;
+    ON_DEMAND(OWN(job, outcomes))->facts.incident_ms = at_ms;
 }
 
 // --- skipped runs ---

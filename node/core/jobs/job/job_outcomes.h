@@ -54,8 +54,8 @@ struct job_outcomes {
     int64_t served_ms;       // wall time at which a run last ended, or was skipped by a pause
     int64_t progress_ms;     // wall time at which any attempt or task last ended
     uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
-    int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
-    enum reason_code unsummarized_why;
+    int64_t incident_ms;     // wall time of the latest (job_incident.h), or 0
+    enum reason_code incident_why;
     struct job_skips skips;
     struct job_node_outcomes *nodes; // owned, sorted by node; at most one per node of the directory
     size_t node_count, node_capacity;
@@ -82,7 +82,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason);
 // Notes that a run was given up at wall time `at_ms` without a summary
 // (job/run_record.h).
-void outcomes_add_unsummarized(struct job *job, enum reason_code why, int64_t at_ms);
+void outcomes_add_incident(struct job *job, enum reason_code why, int64_t at_ms);
 // Frees all outcomes and reports. Called when a job is freed, or created again under the same name.
 void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.

@@ -13,8 +13,7 @@
 enum {
     FIX_MS = 1000, // time for the tasks of online nodes to show
     DRAFT_COUNT_MAX = BOUND(4096, 16),
-    GATHER_MS = 200,              // tasks tend to end together, and one query then sees them all
-    REPORT_MS = 24 * 3600 * 1000, // how long a run that was given up is reported
+    GATHER_MS = 200, // tasks tend to end together, and one query then sees them all
 };
 
 void run_record_on_expiry(struct self *self, const struct job *job, const struct ledger_occurrence *run,
@@ -141,36 +140,8 @@ void summaries_note(struct self *self, const struct event_row *row)
     search->next_since_ms = search->next_since_ms ? MIN_OF(search->next_since_ms, since_ms) : since_ms;
 }
 
-void summaries_report(struct self *self, struct job *job, enum reason_code why)
-{
-    const struct reason reason = reason_make(why);
-    CLEANUP(buffer_deinit) struct buffer value = {0};
-    buffer_add_u64(&value, (uint64_t)self->wall_ms);
-    buffer_add(&value, reason.packed, strlen(reason.packed) + 1);
-    outcomes_add_unsummarized(job, why, self->wall_ms);
-    outbox_write_job_meta(&self->outbox, SUMMARIES_META_PREFIX, job->name, buffer_view(&value));
-}
-
-void summaries_load(struct jobs *jobs, const char *key, struct bytes value)
-{
-    struct self *self = jobs->self;
-    struct job *job = jobs_find(jobs, key + strlen(SUMMARIES_META_PREFIX));
-    struct reader reader = reader_of(value);
-    const int64_t at_ms = (int64_t)reader_u64(&reader);
-    const bool has_reason = !reader.failed && memchr(reader.rest.data, '\0', reader.rest.size);
-    if (job && has_reason && at_ms > self->wall_ms - REPORT_MS)
-        outcomes_add_unsummarized(job, reason_code((const char *)reader.rest.data), at_ms);
-    else
-        outbox_write_meta(&self->outbox, key, (struct bytes){0});
-}
-
 int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret)
 {
-    const int64_t at_ms = outcomes_of(job)->unsummarized_ms;
-    if (at_ms > self->wall_ms - REPORT_MS && at_ms > stamp_wall_ms(job->row->active->stamp)) {
-        *ret = reason_make(outcomes_of(job)->unsummarized_why);
-        return at_ms;
-    }
     for (const struct inquiry *inquiry = NULL;
          job->spec.is_per_node && (inquiry = inquiry_next(self, INQUIRY_SUMMARY, job->name, inquiry));) {
         const struct summaries_item *item = inquiry->detail;

@@ -55,8 +55,6 @@ struct run_origin run_record_find_origin(const struct jobs *jobs, const struct j
 
 // --- runs that await their summary ---
 
-#define SUMMARIES_META_PREFIX "unsummarized/" // followed by the name of a job that had a run given up
-
 enum {
     SUMMARIES_COUNT_MAX = BOUND(4096, 2), // further runs wait on disk,
     SUMMARIES_JOB_COUNT = BOUND(64, 2),   // if their job has this many
@@ -92,11 +90,7 @@ struct summaries_item *summaries_open(struct self *self, struct ledger_occurrenc
 bool summaries_has_room(const struct self *self, const char *job);
 // Notes that a task has ended. Without room, the job's history is searched for it later.
 void summaries_note(struct self *self, const struct event_row *row);
-// Makes the job unhealthy for a day, also across a restart, because a run will get no summary.
-void summaries_report(struct self *self, struct job *job, enum reason_code why);
-// Restores that report at startup, from an entry with SUMMARIES_META_PREFIX. Deletes an expired entry.
-void summaries_load(struct jobs *jobs, const char *key, struct bytes value);
-// Finds a run of the job whose summary is late, or was given up within the last day and since the last edit.
+// Finds a run of the job whose summary is late.
 // Returns the wall time since which that is so, or 0 if there is none.
 int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret);
 

@@ -17,6 +17,7 @@
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/content/task_index.h"
 #include "node/core/jobs/job/event_log.h"
+#include "node/core/jobs/job/job_incident.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/run_record.h"
@@ -181,7 +182,7 @@ static void give_up(struct ingest *ingest, const struct inquiry *inquiry, enum r
                                     run->due_ms))
             return;
     event_log_announce(ingest->self, EFFECT_WARNING, job, &key, reason_make(why).packed);
-    summaries_report(ingest->self, job, why);
+    incident_report(ingest->jobs, job, why);
 }
 
 // Returns true if this node is the first replica that the job selects. If there is none, the first replica

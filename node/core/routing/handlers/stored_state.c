@@ -8,6 +8,7 @@
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/content/file_keeper.h"
+#include "node/core/jobs/job/job_incident.h"
 #include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/lost_requests.h"
 #include "node/core/jobs/job/low_water_mark.h"
@@ -93,8 +94,8 @@ static void load_meta(struct core *core, const char *key, struct bytes value)
         open_load(&core->jobs, key, value);
     else if (strncmp(key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
         voter_load(&core->voter, key, value);
-    else if (strncmp(key, SUMMARIES_META_PREFIX, strlen(SUMMARIES_META_PREFIX)) == 0)
-        summaries_load(&core->jobs, key, value);
+    else if (strncmp(key, INCIDENT_META_PREFIX, strlen(INCIDENT_META_PREFIX)) == 0)
+        incident_load(&core->jobs, key, value);
     else if (strncmp(key, LOST_META_PREFIX, strlen(LOST_META_PREFIX)) == 0)
         lost_load(&core->jobs, key, value);
     else if (strcmp(key, STORED_JOINS_OLD_META) == 0)

@@ -10,6 +10,7 @@
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/webhooks.h"
 #include "node/core/jobs/groups/held_permits.h"
+#include "node/core/jobs/job/job_incident.h"
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/live_runs.h"
@@ -138,6 +139,8 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         since_ms = obstacle_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = condition_find_problem(schedule, job, ret);
+    if (!since_ms)
+        since_ms = incident_find_problem(schedule->self, job, ret);
     return since_ms ? since_ms : summaries_find_problem(schedule->self, job, ret);
 }
 

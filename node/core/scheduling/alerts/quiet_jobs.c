@@ -40,7 +40,7 @@ static bool has_had_trouble(const struct jobs *jobs, const struct job *job)
     const struct job_outcomes *outcomes = outcomes_of(job);
     const int64_t bad_ms = MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms);
     return bad_ms > MIN_OF(outcomes->good_ms, jobs->self->wall_ms - ALERT_REMINDER_MS) ||
-           outcomes->skips.first_ms || outcomes->unsummarized_ms || outcomes->node_count ||
+           outcomes->skips.first_ms || outcomes->incident_ms || outcomes->node_count ||
            health_is_bad(outcomes_reported(job)->summary.state) || outcomes_reported(job)->problem ||
            outliers_finding(jobs, job).packed[0];
 }
