@@ -237,9 +237,6 @@ static void run_report(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
     case FRAME_FINALLY_FAILED:
-        reason_copy(core->self.finally_problem.packed, sizeof core->self.finally_problem.packed,
-                    frame->reason);
-        return;
     case FRAME_STARTED:
     case FRAME_DENIED:
     case FRAME_LISTS:

@@ -328,7 +328,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_CHECKED] = {run},
     [FRAME_SENSORS] = {record, ok},
     [FRAME_HAND_BACK] = {run},
-    [FRAME_FINALLY_FAILED] = {reason},
+    [FRAME_FINALLY_FAILED] = {run, reason, data},
     [FRAME_PROBE] = {run, start, offset, ok},
 };
 

@@ -108,7 +108,7 @@ enum frame_kind {
     // Stops the task `run` as `lost`, because the node has stepped aside. The `data` of the runner's
     // HEARTBEAT is the packed reason for that, or empty.
     FRAME_HAND_BACK,
-    FRAME_FINALLY_FAILED, // from the runner, after the result of a lost run
+    FRAME_FINALLY_FAILED, // from the runner, after the result of the lost `run`; `data` is its job's name
     FRAME_KIND_COUNT,
 };
 

@@ -328,8 +328,9 @@
     ROW(CHECK_UNFINISHED, OTHER, "its check had not succeeded yet") \
     ROW(FINALLY_FAILED, OTHER, "its --finally command failed ({cause:reason})") \
     ROW(LOST_FINALLY_FAILED, OTHER, \
-        "after a crash, the --finally command of {job:job} did not clean up: {cause:reason}" \
-        "|; do that by hand, then run `katydid restart`") \
+        "after a crash, its --finally command did not clean up" \
+        "|; `katydid why` names the node and run. This is reported for a day, or until the job is edited") \
+    ROW(LOG_FINALLY_FAILED, OTHER, "the --finally command of lost run {run} failed on {node}: {cause:reason}") \
     ROW(WAITS_FOR_WEBHOOK_SLOT, OTHER, "a slot; a webhook leaves one to other jobs") \
     ROW(WAITS_FOR_FINALLY, OTHER, "the --finally command of a lost run") \
     ROW(TRY_KILLED, OTHER, "the last try was still running") \

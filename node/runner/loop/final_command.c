@@ -206,9 +206,10 @@ static void conclude(struct runner *runner, struct final_command *command, const
     const struct reason reason =
         failure[0] ? reason_make(REASON_FINALLY_FAILED, failure) : (struct reason){0};
     if (failure[0] && !run) {
-        struct frame frame = {.kind = FRAME_FINALLY_FAILED};
-        reason_copy(frame.reason, sizeof frame.reason,
-                    reason_make(REASON_LOST_FINALLY_FAILED, command->authority.job, failure).packed);
+        struct frame frame = {.kind = FRAME_FINALLY_FAILED,
+                              .run = other_id(command->id),
+                              .data = bytes_of_text(command->authority.job)};
+        reason_copy(frame.reason, sizeof frame.reason, failure);
         child_send(&runner->child, &frame);
         process_log(EFFECT_ERROR, "lost run of %s: %s", command->authority.job,
                     reason_text(reason.packed).text);

@@ -178,6 +178,7 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
         wire_bool(wire, &run->is_final);
         WIRE_NUMBER(wire, run->final_log, 4);
         WIRE_NUMBER(wire, run->final_limit_ms, 8);
+        wire_bool(wire, &run->is_handed_back);
     }
     return true;
 }

@@ -93,7 +93,29 @@ class Finally(fleet_case.FleetCase):
         self.expect("once", "lost", "start lost")
         self.expect("files", "lost", "start lost attached")
         fleet.wait_until(lambda: "main/once: its --finally command failed (exit 7)" in self.one.log_text(), 60, "it is logged")
-        fleet.wait_until(lambda: "did not clean up" in str(self.one.status()["problems"]), 60, "status reports it")
+        fleet.wait_until(lambda: "did not clean up" in self.status(), 60, "status reports it")
+
+    def status(self):
+        return " ".join(self.one.run("status", status=None).stdout.split())
+
+    def test_each_failure_after_a_crash_reaches_the_fleet(self):
+        nodes = [self.fleet.join("peer", self.one), self.fleet.join("worker", self.one, "--worker")]
+        jobs = {"a": ("--node", "peer"), "b": ("--node", "worker"), "c": ("--workers", "--not-node", "one", "--not-node", "peer")}
+        for name, place in jobs.items():
+            self.begin(name, GATE, "test $KATYDID_OUTCOME = ok || exit 7", *place)
+            self.expect_words(name, "start")
+        for node in nodes:
+            node.kill()
+        (self.folder / "gate").touch()
+        for node in nodes:
+            node.start()
+        for name in jobs:
+            fleet.wait_until(lambda: "exit 7" in " ".join(self.one.run("why", name, status=None).stdout.split()), 60, f"`why {name}` has the cause")
+        for node in [*nodes, self.one]:
+            node.run("restart")
+        fleet.wait_until(lambda: self.status().count("did not clean up") == 3, 60, "status names each job")
+        self.one.run("set", "a", "--note", "cleaned")
+        fleet.wait_until(lambda: self.status().count("did not clean up") == 2, 60, "an edit ends the report")
 
     def test_a_revocation_ends_it(self):
         ann = ("--operator", self.one.operator("ann"))

@@ -56,14 +56,13 @@ struct self {
     char version[NAME_SIZE];
     struct features features;
     enum profile profile;
-    bool drained;                  // by one of the next two
-    bool is_drain_ordered;         // by `katydid drain`
-    struct reason aside;           // why the node has stepped aside (scheduler/hand_back.h), or empty
-    struct reason finally_problem; // the latest FRAME_FINALLY_FAILED, or empty
-    uint64_t drain_request;        // the last one applied (NODE_RECORD_DRAIN_SHIFT)
-    bool is_expelled;              // this node has learned that it was expelled
-    uint16_t slots;                // number of processes that the runner can run at once; may be 0
-    struct resources capacity;     // resources available for runs; points into `resources`
+    bool drained;              // by one of the next two
+    bool is_drain_ordered;     // by `katydid drain`
+    struct reason aside;       // why the node has stepped aside (scheduler/hand_back.h), or empty
+    uint64_t drain_request;    // the last one applied (NODE_RECORD_DRAIN_SHIFT)
+    bool is_expelled;          // this node has learned that it was expelled
+    uint16_t slots;            // number of processes that the runner can run at once; may be 0
+    struct resources capacity; // resources available for runs; points into `resources`
     struct resources_item resources[RESOURCES_COUNT_MAX];
 
     bool is_booted, is_loaded;

@@ -570,8 +570,6 @@ static void find_own(const struct api *api, struct problem_list *found)
         problem_add(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->policy_problem.packed[0])
         problem_add(found, own, api->self->policy_problem);
-    if (api->self->finally_problem.packed[0])
-        problem_add(found, own, api->self->finally_problem);
     if (api->self->listeners.packed[0])
         problem_add(found, own, api->self->listeners);
     if (api->self->confined == MEMBER_CONFINED_NO)
