@@ -93,6 +93,21 @@ class RootKeys(Desk):
         self.one.run("cp", *fleet.USER, str(pid), f"two:{self.folder}/copy")
         self.await_status(two, "finding_authority", False)
 
+    def test_peers_that_the_thief_has_made_workers_or_purged_return(self):
+        two, three, planted = self.fleet.join("two", self.one), self.fleet.join("three", self.one), self.fleet.node("planted")
+        self.add_beat()
+        entry, thief = self.head(), self.grant_thief(self.one)
+        planted.run("join", "-", "--name", "planted", stdin=self.as_thief(self.one, *thief, "invite").stdout)
+        planted.start()
+        fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 4 for node in (self.one, planted)), 60, "all know each other")
+        self.as_thief(self.one, *thief, "expel", "three", "--purge")
+        for node in two, self.one:
+            self.as_thief(planted, *thief, "role", node.name, "worker")
+        for node in two, self.one:
+            fleet.wait_until(lambda: node.status()["members"]["alive"] == 2, 60, f"{node} knows only the thief's peer")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
+        self.await_recovery(self.one, two, three)
+
     def test_owner_who_was_locked_out_by_a_fork_returns(self):
         two = self.fleet.join("two", self.one)
         owner = self.one.ask("key", "list")[0]["name"]

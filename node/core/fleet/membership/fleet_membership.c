@@ -254,6 +254,13 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     return true;
 }
 
+void fleet_forget_address(struct fleet *fleet, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&fleet->self->directory, id);
+    if (!node || !directory_node_may_admit(node))
+        fleet_write_member(fleet, id, EFFECT_WRITE_MUST, (struct bytes){0});
+}
+
 void fleet_load_member(struct fleet *fleet, struct bytes envelope)
 {
     struct buffer *kept = APPEND(fleet->stored, fleet->stored_count, fleet->stored_capacity);

@@ -48,7 +48,7 @@ static void expel_peer(struct core *core, const struct directory_node *node)
     event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
     if (node->is_purged)
-        fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
+        fleet_forget_address(&core->fleet, &node->id);
     sync_forget(&core->net, &node->id);
 }
 
