@@ -35,6 +35,11 @@ class FileTrust(fleet_case.FleetCase):
         self.sh(f"test ! -e d; katydid fetch {run} new; katydid fetch {run} new; katydid fetch {run} . --expect d; cmp d/kept new/d/kept")
         self.assertIn("both a job and a run", self.sh(f"katydid add {run[:16]} $U -- true; katydid logs {run[:16]}", fleet.USAGE))
 
+    def test_so_does_that_of_another_keys_job(self):
+        self.sh(f"katydid add j $U --operator {self.a.operator('bob')} --directory $PWD/src --collect d -- true; katydid run j --wait")
+        self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
+        self.sh("test ! -e d; katydid fetch j new; katydid fetch j new; katydid fetch j . --expect d")
+
     def test_fetch_knows_the_jobs_name_and_says_when_it_is_removed(self):
         self.sh("mkdir src/main; touch src/main/j.txt; katydid add j $U --directory $PWD --collect 'src/$KATYDID_JOB.txt' -- true; "
                 "katydid run j --wait; katydid fetch j; test -e fetched-j/src/main/j.txt; katydid rm j")

@@ -10,6 +10,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/destination.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -66,15 +67,31 @@ static uint64_t key_of_folder(const struct fetching *fetching)
     return seen_key(SEEN_FETCH, fetching->session->view.job, path ? path : "");
 }
 
+static bool is_users_key(const struct fetching *fetching, const struct node_id *signer)
+{
+    const char *chosen = command_line_find(fetching->line, "operator");
+    AUTO_FREE char *path = chosen ? base_copy_text(chosen)
+                                  : keystore_path(fetching->session->trust.keys, KEYSTORE_OPERATOR_FILE);
+    struct keystore_key key;
+    if (access(path, R_OK) != 0 || keystore_read_public(path, &key) != COMMAND_DONE)
+        return false;
+    const struct node_id own = node_id_of(&key.public_key);
+    return node_id_equal(&own, signer);
+}
+
 // Patterns that the user may not have meant write only into a folder that `fetch` has created for their job.
 static int check_folder(const struct fetching *fetching)
 {
     const struct session *session = fetching->session;
     struct gate_origin origin = gate_origin_of_job(&session->trust, &session->view.signed_);
     origin.is_unproven = fetching->is_run_id;
-    if (!fetching->is_users_folder || seen_get(session->trust.seen, key_of_folder(fetching)) ||
-        !gate_warn(&origin))
+    if (!fetching->is_users_folder || seen_get(session->trust.seen, key_of_folder(fetching)))
         return COMMAND_DONE;
+    if (!gate_warn(&origin)) {
+        if (is_users_key(fetching, &origin.key))
+            return COMMAND_DONE;
+        print_notice("%s has chosen which files %s collects", origin.author, origin.subject);
+    }
     return print_failure("%s exists; name a new folder, or the files with --expect GLOB",
                          fetching->destination.path);
 }
