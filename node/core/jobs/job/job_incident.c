@@ -1,10 +1,14 @@
 #include "node/core/jobs/job/job_incident.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/job_outcomes.h"
 #include "node/core/jobs/job/jobs.h"
+#include "proto/local/runner_frame.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { REPORT_MS = 24 * 3600 * 1000 };
@@ -41,4 +45,16 @@ int64_t incident_find_problem(const struct self *self, const struct job *job, st
         return 0;
     *ret = reason_make(outcomes_of(job)->incident_why);
     return at_ms;
+}
+
+void incident_on_failed_finally(struct jobs *jobs, const struct frame *frame)
+{
+    char name[NAME_JOB_SIZE], run[2 * RUN_ID_SIZE + 1];
+    snprintf(name, sizeof name, "%.*s", (int)frame->data.size, (const char *)frame->data.data);
+    hex_encode(frame->run.b, 4, run);
+    struct job *job = jobs_find(jobs, name);
+    event_log_add(jobs->self, job, NULL, REASON_LOG_FINALLY_FAILED, run,
+                  fleet_node_name(jobs->fleet, &jobs->self->id), frame->reason);
+    if (job && job->row)
+        incident_report(jobs, job, REASON_LOST_FINALLY_FAILED);
 }

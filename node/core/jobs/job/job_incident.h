@@ -8,6 +8,7 @@
 #include "proto/base/bytes.h"
 #include "proto/reason/reason.h"
 
+struct frame;
 struct job;
 struct jobs;
 struct self;
@@ -15,6 +16,8 @@ struct self;
 #define INCIDENT_META_PREFIX "unsummarized/" // as in 1.1; followed by the job's name
 
 void incident_report(struct jobs *jobs, struct job *job, enum reason_code why); // a code without values
+// Takes a FRAME_FINALLY_FAILED, which follows the signed result of its run.
+void incident_on_failed_finally(struct jobs *jobs, const struct frame *frame);
 // Restores an entry with INCIDENT_META_PREFIX at startup, or deletes it if it has expired.
 void incident_load(struct jobs *jobs, const char *key, struct bytes value);
 // Returns the Unix time of the incident, or 0 if there is none to report.

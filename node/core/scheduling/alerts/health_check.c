@@ -110,6 +110,15 @@ static int64_t tolerated_wait_ms(const char *vote_problem)
     return all_answer ? VOTE_WAIT_REBOOT_MS : VOTE_WAIT_REPORT_MS;
 }
 
+// A transient job cannot be edited, so a cancellation ends the report.
+static int64_t find_incident(const struct schedule *schedule, const struct job *job, struct reason *ret)
+{
+    if (transient_is_job(job->name) && outcomes_of(job)->incident_ms &&
+        recovery_cancels_cause(schedule, job, stamp_of_wall_ms(outcomes_of(job)->incident_ms)))
+        return 0;
+    return incident_find_problem(schedule->self, job, ret);
+}
+
 // Finds something that this node has lately dropped or cannot pass on: health reports, if the job is an alert
 // channel, a run that lacks a majority or a share, a conflict among live runs, or a run that downstream jobs
 // wait for. No other node can know that, so this one reports the problem whether or not it owns the job.
@@ -140,7 +149,7 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
     if (!since_ms)
         since_ms = condition_find_problem(schedule, job, ret);
     if (!since_ms)
-        since_ms = incident_find_problem(schedule->self, job, ret);
+        since_ms = find_incident(schedule, job, ret);
     return since_ms ? since_ms : summaries_find_problem(schedule->self, job, ret);
 }
 

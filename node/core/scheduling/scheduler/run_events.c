@@ -472,23 +472,10 @@ static struct run *find_denied(const struct runs *runs, const struct frame_start
     return NULL;
 }
 
-// The run's result is signed already, so the failure goes to the event log and the job's health.
-static void handle_failed_finally(struct schedule *schedule, const struct frame *frame)
-{
-    char name[NAME_JOB_SIZE], run[2 * RUN_ID_SIZE + 1];
-    snprintf(name, sizeof name, "%.*s", (int)frame->data.size, (const char *)frame->data.data);
-    hex_encode(frame->run.b, 4, run);
-    struct job *job = jobs_find(schedule->jobs, name);
-    event_log_add(schedule->self, job, NULL, REASON_LOG_FINALLY_FAILED, run,
-                  fleet_node_name(schedule->fleet, &schedule->self->id), frame->reason);
-    if (job && job->row)
-        incident_report(schedule->jobs, job, REASON_LOST_FINALLY_FAILED);
-}
-
 void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
     if (frame->kind == FRAME_FINALLY_FAILED) {
-        handle_failed_finally(schedule, frame);
+        incident_on_failed_finally(schedule->jobs, frame);
         return;
     }
     if (frame->kind == FRAME_CHECKED) {

@@ -124,7 +124,7 @@ static void truncated_or_padded_frame_is_malformed(void **state)
                           kind == FRAME_PAYLOAD || kind == FRAME_FILES_CLIENT || kind == FRAME_FILE_CANCEL ||
                           kind == FRAME_STREAM || kind == FRAME_LINE || kind == FRAME_LINE_PART ||
                           kind == FRAME_WEBHOOK_SECRET || kind == FRAME_ADDRESSES || kind == FRAME_LISTS ||
-                          kind == FRAME_HEARTBEAT;
+                          kind == FRAME_HEARTBEAT || kind == FRAME_FINALLY_FAILED;
         size_t fixed = open_ended ? out.size - frame.data.size : out.size;
         for (size_t size = 0; size < fixed; size++)
             assert_int_equal(frame_decode(bytes_of(out.data, size), &decoded), FRAME_MALFORMED);
