@@ -169,8 +169,6 @@ bool table_shares_admit(const struct table_shares *shares, const struct node_id 
 
 // --- the share of the scheduler ---
 
-enum { LATE_CHECK_MS = 15 * 1000 }; // the longest usual pause between two checks of conditions
-
 static uint64_t limit_of(const struct authority_log *log, const struct node_id *key)
 {
     return authority_log_find_operator(log, key) ? scope_trigger_limit(permission_find_scope(log, key)) : 0;
@@ -213,21 +211,19 @@ bool table_shares_must_wait(const struct table_shares *shares, const struct auth
     return used.count && share_reaches(used, (struct share_amount){.count = BURST_S * limit_of(log, key)});
 }
 
-static int64_t checks_lead_ms(const struct table_shares *shares, const struct authority_log *log,
-                              const struct node_id *key)
+int64_t table_shares_check_delay_ms(const struct table_shares *shares, const struct authority_log *log,
+                                    const struct node_id *key)
 {
     const uint64_t limit = limit_of(log, key);
     return limit ? (int64_t)(share_used(&shares->recent_checks, key).count * 1000 / limit) : 0;
 }
 
-int64_t table_shares_add_check(struct table_shares *shares, const struct authority_log *log,
-                               const struct node_id *key)
+void table_shares_add_checks(struct table_shares *shares, const struct authority_log *log,
+                             const struct node_id *key, uint64_t count)
 {
-    enum { RUNS_PER_CHECK = 8 }; // holds the default share to 125 checks per second
     if (limit_of(log, key))
         share_charge(&shares->recent_checks, &(struct share_owner){*key, SHARE_RESTRICTED},
-                     (struct share_amount){.count = RUNS_PER_CHECK});
-    return checks_lead_ms(shares, log, key);
+                     (struct share_amount){.count = count});
 }
 
 static void leak(struct share_accounts *buckets, const struct authority_log *log)
@@ -295,7 +291,8 @@ const struct share_table *table_shares_find_used_up(const struct table_shares *s
         return &SHARE_JOBS;
     if (table_shares_is_crowded(shares, log, key) || is_full(&shares->waiting[TABLE_SHARES_TASKS], log, key))
         return &SHARE_WAITING;
-    return table_shares_must_wait(shares, log, key, NULL) || checks_lead_ms(shares, log, key) > LATE_CHECK_MS
+    return table_shares_must_wait(shares, log, key, NULL) ||
+                   table_shares_check_delay_ms(shares, log, key) >= BURST_S * 1000
                ? &SHARE_PACE
                : NULL;
 }

@@ -68,10 +68,13 @@ void table_shares_add_runs(struct table_shares *shares, const struct authority_l
 // rest to the key.
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
                             const struct node_id *key, const struct definition *job);
-// Counts a check of conditions that will be repeated, and returns the least time in ms until then. Checks
-// have a pace of their own, so that they hold up no run.
-int64_t table_shares_add_check(struct table_shares *shares, const struct authority_log *log,
-                               const struct node_id *key);
+// Counts checks of conditions that cost as much as `count` runs. They have a pace of their own, so that they
+// hold up no other run.
+void table_shares_add_checks(struct table_shares *shares, const struct authority_log *log,
+                             const struct node_id *key, uint64_t count);
+// Returns how far the key's checks are ahead of that pace. The next one must wait as long.
+int64_t table_shares_check_delay_ms(const struct table_shares *shares, const struct authority_log *log,
+                                    const struct node_id *key);
 // Call once a second. `ends_census` says that all waiting work has been counted since it was last true.
 void table_shares_pass_second(struct table_shares *shares, const struct authority_log *log, bool ends_census);
 

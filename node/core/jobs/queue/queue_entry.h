@@ -15,11 +15,13 @@
 
 enum queue_state { QUEUE_WAITING, QUEUE_RUNNING, QUEUE_FROZEN };
 
-// The limits of the key that signed a job. For a key without limits, those of a webhook, or else zeroes.
-struct queue_quota {
-    bool is_limited;       // the key's runs may not take the node's last slot
-    struct node_id signer; // or an id that stands for the webhook
+struct queue_quota { // the limits of the key that signed a job; zeroed for a key without limits
+    bool is_limited; // the key's runs may not take the node's last slot
+    struct node_id signer;
     uint32_t slots; // most slots that the key's running and frozen runs may hold, or 0 for no such limit
+    // With any key: stands for the job if a webhook's senders decide how many of its runs overlap, otherwise
+    // 0
+    uint64_t webhook;
 };
 
 struct queue_params { // a run's scheduling parameters

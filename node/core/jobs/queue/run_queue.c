@@ -1,5 +1,6 @@
 #include "node/core/jobs/queue/run_queue.h"
 
+#include "node/core/jobs/queue/queue_limits.h"
 #include "proto/base/limits.h"
 #include "proto/base/sorted_array.h"
 
@@ -53,30 +54,12 @@ static void apply_quota(const struct queue *queue, const struct queue_quota *quo
     demand->of[QUEUE_SLOTS] = demand->of[QUEUE_LIMITED_SLOTS] = slots;
 }
 
-static void use_quota(struct queue *queue, const struct queue_lane *lane, int times)
+static void use_quota(struct queue *queue, struct queue_lane *lane, int times)
 {
-    for (size_t i = 0; !node_id_is_zero(&lane->quota.signer) && i < queue->lane_count; i++)
+    lane->started_count += times;
+    for (size_t i = 0; lane->quota.is_limited && i < queue->lane_count; i++)
         if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
             queue->lanes[i]->quota_used += times * lane->demand.of[QUEUE_SLOTS];
-}
-
-// A run may exceed a quota that was lowered after its arrival, but only alone.
-static bool exceeds_quota(const struct queue_lane *lane)
-{
-    return lane->quota.slots && lane->quota_used &&
-           lane->quota_used + lane->demand.of[QUEUE_SLOTS] > lane->quota.slots;
-}
-
-bool queue_awaits_quota(const struct queue_entry *entry)
-{
-    return entry->state == QUEUE_WAITING && exceeds_quota(entry->lane);
-}
-
-bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_entry *entry)
-{
-    const int64_t slots = entry->lane->demand.of[QUEUE_LIMITED_SLOTS];
-    return entry->state == QUEUE_WAITING && slots && slots > queue->free.of[QUEUE_LIMITED_SLOTS] &&
-           queue->capacity.of[QUEUE_SLOTS] > 1;
 }
 
 void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots)
@@ -108,7 +91,8 @@ static struct queue_lane *lane_of(struct queue *queue, const struct queue_amount
     for (size_t i = 0; i < queue->lane_count; i++) {
         if (!node_id_equal(&queue->lanes[i]->quota.signer, &quota->signer))
             continue;
-        if (memcmp(&queue->lanes[i]->demand, demand, sizeof *demand) == 0)
+        if (memcmp(&queue->lanes[i]->demand, demand, sizeof *demand) == 0 &&
+            queue->lanes[i]->quota.webhook == quota->webhook)
             return queue->lanes[i];
         quota_used = queue->lanes[i]->quota_used;
     }
@@ -145,14 +129,6 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
 // without limits.
 enum among { ALL, HEADS, FROZEN_HEADS, UNLIMITED_HEADS };
 
-// Returns true if the limits of their key keep the lane's waiting entries from starting or reserving
-// anything.
-static bool is_barred(const struct queue_lane *lane, const struct queue_amounts *free)
-{
-    return exceeds_quota(lane) ||
-           (lane->demand.of[QUEUE_LIMITED_SLOTS] && free->of[QUEUE_LIMITED_SLOTS] <= 0);
-}
-
 // Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
 // `free` holds the unreserved resources, and is not needed for ALL.
 static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
@@ -165,7 +141,7 @@ static struct queue_entry *find_after(const struct queue *queue, const struct qu
             continue;
         if (among == UNLIMITED_HEADS && queue->lanes[i / 2]->quota.is_limited)
             continue;
-        if (among != ALL && i % 2 == 0 && is_barred(queue->lanes[i / 2], free))
+        if (among != ALL && i % 2 == 0 && queue_is_barred(queue, queue->lanes[i / 2], free))
             continue;
         struct queue_entry *entry =
             last && among == ALL ? tree_find_after(tree, &last->key) : tree_find_first(tree);
@@ -590,34 +566,40 @@ static enum queue_move move_in_order(struct queue *queue, uint64_t now_ms, struc
     return QUEUE_NONE;
 }
 
-static bool can_run(const struct queue_amounts *free, const struct queue_entry *entry)
+// A webhook has no end of runs, so it passes only with its first.
+static bool may_pass(const struct queue_amounts *free, const struct queue_entry *entry)
 {
-    return fits(free, entry, SHARED) && (entry->state == QUEUE_FROZEN || fits(free, entry, HELD));
+    if (entry->state == QUEUE_FROZEN)
+        return fits(free, entry, SHARED);
+    return fits(free, entry, SHARED) && fits(free, entry, HELD) &&
+           !(entry->lane->quota.webhook && entry->lane->started_count);
 }
 
-// Returns an entry that only a reservation holds back for which a key with limits is to blame, or NULL.
-// Such a key could otherwise keep the node idle with one run that waits, or that a large demand waits for.
+// Returns an entry that may pass reservations for which a key with limits is to blame, or NULL.
 static struct queue_entry *find_backfill(const struct queue *queue)
 {
-    struct queue_amounts attainable = queue->capacity, free = queue->free, for_limited = queue->free;
+    struct queue_amounts free = queue->free, for_limited = queue->free;
     struct queue_entry *entry = NULL, *first = NULL;
-    for (size_t i = 0; i < queue->running_count; i++)
-        reserve(&attainable, queue->running[i], SHARED, queue->running[i]->lane->quota.is_limited);
+    const bool has_limited_run = free.of[QUEUE_LIMITED_SLOTS] < queue->capacity.of[QUEUE_LIMITED_SLOTS];
     for (int passed = 0;
          passed < QUEUE_PASS_COUNT_MAX && (entry = find_after(queue, entry, UNLIMITED_HEADS, &free));
          passed++) {
-        if (can_run(&free, entry))
+        if (may_pass(&free, entry))
             return entry;
         const bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(&free, entry, HELD);
-        reserve(&free, entry, SHARED, has_held && fits(&attainable, entry, SHARED));
+        reserve(&free, entry, SHARED, has_held && !has_limited_run);
         reserve(&free, entry, HELD, is_new);
         reserve(&for_limited, entry, SHARED, has_held);
         reserve(&for_limited, entry, HELD, is_new);
     }
+    const int64_t share = queue_equal_share(queue);
     for (size_t i = 0; i < queue->lane_count; i++) {
         const struct queue_lane *lane = queue->lanes[i];
-        entry = lane->quota.is_limited && !lane->quota_used ? tree_find_first(&lane->waiting) : NULL;
-        if (entry && can_run(&for_limited, entry) && (!first || compare_keys(&entry->key, &first->key) < 0))
+        if (!lane->quota.is_limited || lane->quota_used + lane->demand.of[QUEUE_SLOTS] > share ||
+            queue_is_barred(queue, lane, &for_limited))
+            continue;
+        entry = tree_find_first(&lane->waiting);
+        if (entry && may_pass(&for_limited, entry) && (!first || compare_keys(&entry->key, &first->key) < 0))
             first = entry;
     }
     return first;

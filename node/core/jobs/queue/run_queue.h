@@ -11,8 +11,9 @@
 // - A run that demands zero slots, as an alert does, does not wait behind others.
 // - Runs of keys with limits together hold all slots but one, and each key at most its quota. Frozen runs
 //   count towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
-// - A reservation binds no key without limits if a key with limits has made it, or holds what it waits for.
-//   Nor does that of a key with limits bind another that holds no slot.
+// - Such a key cannot keep slots idle. Its reservations bind no key without limits, and no other key below an
+//   equal share of the slots. While it runs, keys without limits also pass their own reservations.
+// - A webhook with a started run does not take the last free slot.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
 // - A frozen run may hold a lock that a running one waits for, so it gets extra turns: it is thawed for a
@@ -59,6 +60,7 @@ struct queue_lane {
     int kind_end;       // the runs need no resource whose index is kind_end or higher
     double share;
     struct tree waiting, frozen; // owned: struct queue_entry, by key
+    int started_count;           // entries that are running or frozen
     size_t entry_count;          // number of entries, including running ones
 };
 
@@ -120,10 +122,6 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
 // Returns how many runs with this demand could start now without preempting any. This is 0 while any entry is
 // waiting or frozen.
 size_t queue_count_free(const struct queue *queue, const struct resources *demand);
-// These return true if a waiting entry cannot start because of its key's own slot limit, or because keys with
-// limits hold all the slots that they may use.
-bool queue_awaits_quota(const struct queue_entry *entry);
-bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_entry *entry);
 // Iterates over waiting and frozen entries in queue order. Pass NULL first; returns NULL at the end.
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last);
 // Lists the amounts of the resources that are in use, and returns the number of items.

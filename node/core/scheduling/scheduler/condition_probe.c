@@ -240,7 +240,8 @@ bool probe_must_wait(const struct schedule *schedule, const struct job *job,
     if (!job->probes || !may_search(schedule, job, pending))
         return false;
     return (job->spec.fanout_kind && self->now_ms < job->probes->resume_ms) ||
-           table_shares_must_wait(&self->table.shares, &self->authority, &job->spec.signer, NULL);
+           table_shares_check_delay_ms(&self->table.shares, &self->authority, &job->spec.signer) >
+               CONDITION_POLL_MS_MAX;
 }
 
 enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
@@ -254,8 +255,8 @@ enum probe_advice probe_steer(struct schedule *schedule, struct job *job, const 
     if (advice != PROBE_GO)
         job->probes->resume_ms = self->now_ms + CONDITION_POLL_MS_MIN / 2;
     if (advice != PROBE_GO || pending->progress.hold)
-        table_shares_add_runs(&self->table.shares, &self->authority, &job->spec.signer,
-                              1 + job->pending.count / TASKS_PER_RUN);
+        table_shares_add_checks(&self->table.shares, &self->authority, &job->spec.signer,
+                                1 + job->pending.count / TASKS_PER_RUN);
     return advice;
 }
 

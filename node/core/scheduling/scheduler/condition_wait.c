@@ -10,6 +10,8 @@
 #include "proto/reason/reason.h"
 #include <string.h>
 
+enum { RUNS_PER_CHECK = 8 }; // holds the default share to 125 checks per second
+
 static size_t count_held(const struct job *job)
 {
     size_t count = 0;
@@ -42,9 +44,10 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
     int64_t wall_ms = schedule->self->wall_ms;
     struct self *self = schedule->self;
     // One-off jobs have no triggers, so only the pace bounds how many of a key's attempts ask the runner.
+    table_shares_add_checks(&self->table.shares, &self->authority, &job->spec.signer, RUNS_PER_CHECK);
     const int64_t pause_ms =
         MAX_OF(condition_pause_ms(wall_ms - run->progress.ready_ms),
-               table_shares_add_check(&self->table.shares, &self->authority, &job->spec.signer));
+               table_shares_check_delay_ms(&self->table.shares, &self->authority, &job->spec.signer));
     const struct jobs_pending pending =
         runs_hold(schedule->runs, job, run, ATTEMPT_HOLD_CONDITION, MIN_OF(wall_ms + pause_ms, until_ms));
     jobs_add_pending(job, &pending);

@@ -13,7 +13,6 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
-#include <string.h>
 
 bool admission_is_exempt(const struct schedule *schedule, const struct job *job)
 {
@@ -26,18 +25,6 @@ bool admission_is_exempt(const struct schedule *schedule, const struct job *job)
 
 // Adds a run queue entry for the job. If the run was started before the network process restarted, its job
 // may have been deleted since.
-// Whoever has a webhook's URL decides how many of its runs are due, so these leave one slot to other jobs.
-static struct queue_quota webhook_quota(const struct queue *queue, const struct job *job)
-{
-    struct queue_quota quota = {.slots = (uint32_t)queue->capacity.of[QUEUE_LIMITED_SLOTS]};
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-webhook-quota");
-    hasher_add_text(&hasher, job->name);
-    const struct hash owner = hasher_finish(&hasher);
-    memcpy(&quota.signer, &owner, sizeof quota.signer);
-    return quota;
-}
-
 static struct queue_entry *add_entry(struct schedule *schedule, const struct job *job,
                                      const struct attempts_key *key, int64_t due_ms)
 {
@@ -52,8 +39,9 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
                             : definition_priority(definition);
     if (scope && scope_limits_jobs(scope))
         quota = (struct queue_quota){.is_limited = true, .signer = job->spec.signer, .slots = scope->slots};
-    else if (job->spec.has_webhook && run_kind_of_key(key) == RUN_EVENT)
-        quota = webhook_quota(&schedule->jobs->queue, job);
+    if (job->spec.has_webhook && run_kind_of_key(key) == RUN_EVENT &&
+        definition_parallel_count(definition) != 1)
+        quota.webhook = (uint64_t)job->index + 1;
     if (scope && !scope_has_priority(scope, priority))
         priority = scope->max_priority - 1;
     // An alert takes no slot, because it may have to report that all slots are held. That must not be a way

@@ -5,6 +5,7 @@
 #include "node/core/jobs/groups/held_permits.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/open_occurrences.h"
+#include "node/core/jobs/queue/queue_limits.h"
 #include "node/core/jobs/queue/start_forecast.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/scheduler/files_wait.h"
@@ -202,11 +203,9 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .start_ms = admission_forecast_ms(schedule->self, item->start_ms),
                            .end_ms = admission_forecast_ms(schedule->self, item->end_ms),
                            .is_guess = item->is_guess,
-                           .key_slots = queue_awaits_quota(entry) && entry->lane->quota.is_limited
-                                            ? entry->lane->quota.slots
-                                            : 0,
+                           .key_slots = queue_awaits_quota(entry) ? entry->lane->quota.slots : 0,
                            .is_slot_reserved = queue_awaits_limited_slots(&schedule->jobs->queue, entry),
-                           .waits_for = queue_awaits_quota(entry) && !entry->lane->quota.is_limited
+                           .waits_for = queue_leaves_last_slot(&schedule->jobs->queue, entry)
                                             ? REASON_CONST(WAITS_FOR_WEBHOOK_SLOT)
                                             : "",
                            .behind = item->behind ? job_name_of(item->behind) : "",

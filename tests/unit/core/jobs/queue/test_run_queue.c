@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "node/core/jobs/queue/queue_limits.h"
 #include "node/core/jobs/queue/start_forecast.h"
 #include "tests/unit/support/support_queue.h"
 
@@ -104,7 +105,8 @@ static void a_waiting_run_of_a_limited_key_keeps_no_slot_idle(void **state)
     assert_move(0, QUEUE_START, ADD("slots=2", 0, LONG));
     (void)ADD("slots=7 memory=4K", 1, LONG, KEY(1, 0));
     assert_move(2, QUEUE_START, ADD("memory=1K", 2, LONG));
-    assert_move(3, QUEUE_START, ADD("", 3, LONG, KEY(2, 0)));
+    for (int i = 0; i < 3; i++)
+        assert_move(3, QUEUE_START, ADD("", 3, LONG, KEY(2, 0)));
     (void)ADD("", 4, LONG, KEY(2, 0)); // or this key could starve the first
     assert_move(4, QUEUE_NONE, NULL);
 }
@@ -115,13 +117,31 @@ static void nor_does_a_run_that_waits_for_such_a_key(void **state)
     support_queue_init(&queue, "slots=8", "fifo");
     struct queue_entry *holder = ADD("", 0, LONG, KEY(1, 1));
     assert_move(0, QUEUE_START, holder);
-    (void)ADD("slots=8", 1, LONG);
+    assert_move(0, QUEUE_START, ADD("", 0, LONG));
+    (void)ADD("slots=7", 1, LONG);
     (void)ADD("", 2, LONG, KEY(2, 0));
     assert_move(2, QUEUE_NONE, NULL);
     assert_move(3, QUEUE_START, ADD("", 3, LONG));
     queue_remove(&queue, holder);
     (void)ADD("", 4, LONG);
     assert_move(4, QUEUE_NONE, NULL); // now the reservation holds
+}
+
+static void a_webhook_leaves_the_last_free_slot_and_starves_no_key(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=4", "fifo");
+    struct queue_entry *other = ADD("slots=2", 0, LONG);
+    assert_move(0, QUEUE_START, other);
+    assert_move(0, QUEUE_START, ADD("", 0, LONG, .quota.webhook = 1));
+    struct queue_entry *request = ADD("", 1, LONG, .quota.webhook = 1);
+    assert_move(1, QUEUE_NONE, NULL);
+    assert_move(2, QUEUE_START, ADD("", 2, LONG));
+    queue_remove(&queue, request);
+    queue_remove(&queue, other);
+    (void)ADD("slots=3", 3, LONG, KEY(1, 0));
+    (void)ADD("", 4, LONG, .quota.webhook = 1);
+    assert_move(4, QUEUE_NONE, NULL);
 }
 
 static void only_runs_needing_other_resources_may_pass(void **state)
@@ -373,7 +393,7 @@ static void add_random_run(bool is_small)
             demand[kind] = is_small ? kind != GPU : 1 + draw_below(sim.capacity[kind]);
     if (!is_small && draw_below(3) == 0) { // key 1 has a quota; key 2 has other limits
         const uint8_t key = (uint8_t)(1 + draw_below(2));
-        params.quota = (struct queue_quota){true, {{key}}, key == 1 ? QUOTA : 0};
+        params.quota = (struct queue_quota){true, {{key}}, key == 1 ? QUOTA : 0, 0};
         demand[0] = MIN_OF(demand[0], MAX_OF(sim.capacity[0] - 1, 1));
         demand[0] = key == 1 ? MIN_OF(demand[0], (int64_t)QUOTA) : demand[0];
     }
@@ -558,6 +578,7 @@ int main(void)
         TEST(srtf_preempts_a_run_when_it_overruns),
         TEST(random_operations_never_overcommit_and_match_forecast),
         TEST(a_large_demand_does_not_starve),
+        TEST(a_webhook_leaves_the_last_free_slot_and_starves_no_key),
         TEST(a_waiting_run_of_a_limited_key_keeps_no_slot_idle),
         TEST(nor_does_a_run_that_waits_for_such_a_key),
     };
