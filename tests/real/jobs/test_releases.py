@@ -127,6 +127,18 @@ class Releases(fleet_case.FleetCase):
         self.hub.run("set", "app", "--shell", ":", "--wait")
         self.assertNotIn("broken", self.hub.run("revert", "app", "--print").stdout)
 
+    @suite.slow
+    def test_a_device_goes_back_alone_after_a_crash_in_its_check(self):
+        pi, log = self.fleet.join("pi", self.hub, "--worker"), pathlib.Path(self.fleet.path("applied"))
+        self.hub.add("app", "--ensure", "--workers", "--not-node", "hub", "--env", "V=good", "--rollback", "--rolling", "1",
+                     "--check", "test $V = good", "--check-within", "5s", "--wait", "--shell", f"printf $V >{log}")
+        self.hub.run("set", "app", "--env", "V=bad")
+        fleet.wait_until(lambda: log.read_text() == "bad", 60, "the bad version is applied")
+        self.hub.kill()
+        pi.kill()
+        pi.start()
+        fleet.wait_until(lambda: log.read_text() == "good", 90, "the device goes back")
+
     def test_the_last_good_version_keeps_its_secret(self):
         self.hub.run("secret", "set", "key", stdin="first")
         self.hub.add("app", "--ensure", "--rollback", "--secret", "KEY=key", "--shell", "true", "--wait")
@@ -253,7 +265,7 @@ class MixedFleets(fleet_case.FleetCase):
         peer, old = self.fleet.first_node("new"), released.binary("1.1.0")
         self.fleet.join("old", peer, binary=old)
         self.add_service(peer, first_replica, binary_of_a=old)
-        peer.run("set", self.job, "--wait")
+        peer.run("set", self.job, "--wait", status=fleet.PARTIAL)
         self.edit_twice(peer)
         self.assertEqual([self.starts("a"), self.starts("b")], [["1", "2"], ["1", "bad", "1", "2"]])
 

@@ -193,6 +193,12 @@ static int report_outcome(struct client *client, const struct job_view *view)
     print_nodes(rollout, print_as_notice);
     if (rollout->state == CONTROL_ROLLOUT_SUCCEEDED) {
         print_notice("%s: rolled out: %s", name, summary);
+        for (size_t i = 0;
+             view->signed_.definition.spread == DEFINITION_SPREAD_ALL && i < rollout->node_count; i++)
+            if (!rollout->nodes[i].is_offline &&
+                reason_code(rollout->nodes[i].reason) == REASON_RELEASE_NOT_REPORTED)
+                return print_status(COMMAND_PARTIAL,
+                                    "the outcome on older nodes is unknown; see `katydid runs %s`", name);
         return COMMAND_DONE;
     }
     if (rollout->state == CONTROL_ROLLOUT_REJECTED && has_stragglers(view, false))
@@ -244,7 +250,7 @@ int rollout_view_wait(struct session *session, const char *job, uint64_t release
         RETURN_IF_ERROR(status);
         const char *obstacle = find_obstacle(&view, release, is_overdue);
         const bool is_over = obstacle || has_ended(&view, is_overdue && view.row->rollout.state == state);
-        if (is_over && view.row)
+        if (is_over && view.row && view.signed_.definition.release == release)
             add_outcome(document, view.row);
         if (obstacle)
             return print_failure("%s: stopped waiting for the rollout: %s", name_short_job(job), obstacle);

@@ -282,7 +282,8 @@ const struct rollout_version *rollout_choose(const struct jobs *jobs, const stru
 {
     const struct job_rollout *rollout = job->rollout;
     const bool is_guarded = rollout_is_staged(job) && (rollout->names_fallback || rollout->has_stages);
-    if (is_guarded && rollout->record.outcome == ROLLOUT_OPEN && !rollout->is_informed)
+    if (is_guarded && rollout->record.outcome == ROLLOUT_OPEN && !rollout->is_informed &&
+        !(rollout->own.phase == ROLLOUT_FAILED && rollout->goes_back && has_fallback(jobs, rollout)))
         return NULL; // the rollout may have ended while this node was offline
     if (rollout_has_turn(jobs, job))
         return &rollout->current;
