@@ -178,11 +178,12 @@ class Upgrade(fleet_case.FleetCase):
 
     def test_rollback_takes_back_the_nodes_that_the_upgrade_has_switched(self):
         a, folder = self.fleet.first_node("a"), self.release()
-        nodes = [a, self.fleet.join("b", a, "--worker", binary=f"{folder}/{OWN}"), self.fleet.join("c", a, "--worker")]
+        nodes = [a, self.fleet.join("b", a, "--worker", binary=f"{folder}/{OWN}"), *(self.fleet.join(name, a, "--worker") for name in "cd")]
         self.await_fleet(a)
         answer = a.ask("upgrade", folder, "--canary", "3", "--rollback", "--check", "test $KATYDID_NODE != c", "--check-within", "1s", status=FAILED)
-        self.assertEqual(states(answer), {"a": "ok", "b": "ok", "c": "failed"})
-        self.assertEqual([version_of(node) for node in nodes], [OLD, NEW, OLD])
+        self.assertEqual(states(answer), {"a": "ok", "b": "ok", "c": "failed", "d": "not_run"})
+        self.assertEqual([version_of(node) for node in nodes], [OLD, NEW, OLD, OLD])
+        self.assertIn(answer["name"], [item["name"] for item in a.status()["one_off"]["items"]])  # because b stays
 
     def test_a_node_that_runs_the_binary_downloads_nothing(self):
         one = self.fleet.first_node()

@@ -349,7 +349,7 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         definition.files.attached = upgrade->ref;
         origin.content = upgrade->attached;
         nodes.awaits_silent = true;
-        report.becomes_wanted = upgrade->on_ended && !nodes.is_listed && !definition.node[0];
+        report.becomes_wanted = upgrade->attached.size && !nodes.is_listed && !definition.node[0];
         nodes.excuse = upgrade->excuse;
         nodes.excuse_context = upgrade->context;
     }
@@ -381,8 +381,7 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     handle_signals(&nodes, on_signal);
     RETURN_IF_ERROR(request_run(&session, &report, span.within_ms));
     const int status = see_through(&session, &report, &attachments, &definition, copy);
-    const int kept = upgrade && upgrade->on_ended ? upgrade->on_ended(upgrade, &session, &definition, &nodes)
-                                                  : COMMAND_DONE;
+    const int kept = upgrade ? upgrade->on_ended(upgrade, &session, &definition, &nodes) : COMMAND_DONE;
     return kept == COMMAND_FAILED || status == COMMAND_DONE ? kept : status;
 }
 

@@ -32,6 +32,7 @@ struct release {
     const char *check;    // or NULL
     const char *sum_list; // for UPGRADE_STEP_SUMS
     bool rolls_back, must_undo;
+    char job[NAME_JOB_SIZE]; // of the upgrade that is undone
     char time[INSTANT_TEXT_SIZE];
     struct arena arena;
     struct buffer sums, content;
@@ -98,6 +99,9 @@ static const char *excuse(const void *context, const struct control_member *memb
 {
     const struct release *release = context;
     const enum features_platform platform = features_get_platform(&member->features);
+    if (release->rolls_back && !member->has_unknown_features &&
+        !features_has(&member->features, FEATURES_ROLLOUTS))
+        return "it could not go back to a version before 1.2; upgrade it without --rollback";
     if (member->has_unknown_features || release->has_binary[platform])
         return NULL;
     return features_has(&member->features, FEATURES_FILES)
@@ -136,6 +140,7 @@ static struct command_line line_for_exec(const struct command_line *line, const 
          node_selection_strip(line, &release->arena).value_count < line->value_count))
         exec_add_option(&exec, "--within", "7d", &release->arena);
     instant_print(clock_wall_ms(), release->time);
+    add_variable(&exec, UPGRADE_STEP_SUMS, release->sum_list, &release->arena);
     add_variable(&exec, UPGRADE_STEP_TIME, release->time, &release->arena);
     return exec;
 }
@@ -149,7 +154,6 @@ static int add_variables(const struct command_line *line, struct command_line *e
     if (command_line_has(line, "check-within") &&
         (!release->check || check_ms < 1000 || check_ms > CHECK_MS_MAX))
         return print_usage("--check-within needs --check, and must be between 1s and 5m");
-    add_variable(exec, UPGRADE_STEP_SUMS, release->sum_list, arena);
     if (release->check) {
         add_variable(exec, UPGRADE_STEP_CHECK, release->check, arena);
         add_variable(exec, UPGRADE_STEP_CHECK_MS, print_format("%u", (unsigned)check_ms).text, arena);
@@ -165,7 +169,20 @@ static int on_ended(const struct exec_upgrade *upgrade, struct session *session,
                          exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_OFFLINE) > 0;
     if (!release->must_undo)
         return upgrade_wanted_update(upgrade, session, run, nodes);
-    transient_run_cancel(session, nodes->job); // a `resume` would leave out the nodes that have gone back
+    memcpy(release->job, nodes->job, sizeof release->job);
+    return COMMAND_DONE;
+}
+
+// `status` reports the stopped upgrade until it is cancelled, so that waits until all nodes are back.
+static int on_undone(const struct exec_upgrade *upgrade, struct session *session,
+                     const struct definition *run, const struct exec_nodes *nodes)
+{
+    (void)run;
+    const struct release *release = upgrade->context;
+    if (exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_LEFT_ALONE) < nodes->count)
+        return print_failure("not all nodes have gone back; see `katydid members`, then `katydid cancel %s`",
+                             name_short_job(release->job));
+    transient_run_cancel(session, release->job);
     return session_put(session);
 }
 
@@ -181,7 +198,8 @@ static int undo(const struct command_line *line, struct release *release)
     fflush(stdout);
     dup2(STDERR_FILENO, STDOUT_FILENO);
     print_notice("the upgrade has failed; the nodes that have passed go back");
-    (void)exec_run(&exec, &(struct exec_upgrade){.excuse = excuse, .context = release}, NULL);
+    (void)exec_run(&exec, &(struct exec_upgrade){.excuse = excuse, .on_ended = on_undone, .context = release},
+                   NULL);
     return COMMAND_FAILED;
 }
 

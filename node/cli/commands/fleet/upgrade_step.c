@@ -381,6 +381,10 @@ static int undo(struct step *step, const char *time)
     char switched[INSTANT_TEXT_SIZE];
     RETURN_IF_ERROR(lock_folder(step));
     if (strcmp(file_read_text(step->folder, SWITCHED, 0, switched, sizeof switched), time) != 0) {
+        struct stat own;
+        if (stat("/proc/self/exe", &own) == 0 && load_own(step, (size_t)own.st_size))
+            return print_failure("it had this version before the command; to go back, use the old release "
+                                 "and --allow-downgrade");
         print_line("left alone: the upgrade has not changed it");
         return COMMAND_DONE;
     }
