@@ -1,4 +1,4 @@
-// oracle.h - a model of who may do what, written from SECURITY.md and docs/guides/security.md.
+// oracle.h - a model of who may do what, written from docs/design/security.md and docs/guides/security.md.
 //
 // The model includes no header of the product. It reads plain descriptions of the signed records, never their
 // bytes, and treats them as a set, so its answers cannot depend on arrival order. When a documented rule

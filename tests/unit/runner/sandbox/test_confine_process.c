@@ -181,7 +181,7 @@ static int try_filter(struct world *world)
     return confine_filter_install() == -ENOSYS;
 }
 
-// Skips the test on architectures without a seccomp filter (see SECURITY.md).
+// Skips the test on architectures without a seccomp filter (see docs/design/security.md).
 static void needs_filter(struct world *world)
 {
     if (confined(world, try_filter) == 0)
