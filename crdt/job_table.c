@@ -485,6 +485,9 @@ static int check_submission(const struct table *table, const struct arrival *arr
         return TABLE_AHEAD;
     if (!table_shares_admit(&table->shares, &arrival->envelope.signer, fields))
         return TABLE_SHARE_USED_UP;
+    if (fields->kind == TABLE_RECORD_RUN_REQUEST &&
+        table_has_same_retry(table, &fields->body.request, wall_ms))
+        return TABLE_RETRY_REPEATED;
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
         return table->requests.count < REQUESTS_PER_JOB * table->job_count_max + table->shares.charged.count
                    ? 0

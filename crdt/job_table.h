@@ -87,6 +87,7 @@ enum {
     TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that no resume has ended
     TABLE_PAUSED_TOO_OFTEN,
     TABLE_TOO_MANY_TRIGGERS,
+    TABLE_RETRY_REPEATED,
     TABLE_TOO_MANY_JOBS,
     TABLE_TOO_MANY_REQUESTS,
 };
@@ -149,6 +150,9 @@ const struct table_run_request *table_next_expiring(const struct table *table, i
                                                     int64_t until_ms, const struct table_run_request *last);
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
 bool table_run_request_is_denied(const struct table_run_request *request);
+// Returns true if a request that has neither expired nor been cancelled asks for the same round of the same
+// run, on one of the same nodes. The history cannot tell, because it shows a retry only from its claim on.
+bool table_has_same_retry(const struct table *table, const struct run_request *request, int64_t wall_ms);
 
 // Pops the next job or secret that has changed (or was deleted), or returns NULL. Several changes are
 // reported once.

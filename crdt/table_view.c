@@ -175,6 +175,42 @@ struct hash table_digest(const struct table *table)
     return hasher_finish(&hasher);
 }
 
+static bool is_same_retry(const struct run_request *a, const struct run_request *b)
+{
+    const struct ledger_round *x = &a->root.round, *y = &b->root.round;
+    if (a->incarnation != b->incarnation || x->number != y->number || x->trigger != y->trigger)
+        return false;
+    if (x->time_ms != y->time_ms || x->schedule_version != y->schedule_version ||
+        !hash_equal(&x->cause, &y->cause))
+        return false;
+    for (size_t i = 0; i < a->target_count; i++)
+        if (node_id_is_among(&a->targets[i], b->targets, b->target_count))
+            return true;
+    return !a->target_count || !b->target_count;
+}
+
+bool table_has_same_retry(const struct table *table, const struct run_request *request, int64_t wall_ms)
+{
+    if (request->action != RUN_REQUEST_RUN || !request->root.round.number)
+        return false;
+    const struct table_run_request *row = NULL;
+    char job[NAME_JOB_SIZE];
+    uint64_t stamp = 0;
+    name_join_job(request->namespace_name, request->name, job);
+    // The budget keeps a key with countless requests from making each further one expensive.
+    for (int64_t budget = 1 << 20;
+         budget > 0 && (row = table_next_request_of(table, job, RUN_REQUEST_RUN, row));) {
+        budget -= 256 + (int64_t)(row->body.target_count * request->target_count);
+        if (row->body.not_after_ms >= wall_ms && !table_run_request_is_denied(row) &&
+            is_same_retry(&row->body, request))
+            stamp = MAX_OF(stamp, row->body.stamp);
+    }
+    for (row = NULL; stamp && (row = table_next_request_of(table, job, RUN_REQUEST_CANCEL, row));)
+        if (row->body.stamp > stamp)
+            return false;
+    return stamp != 0;
+}
+
 const char *table_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
@@ -196,6 +232,8 @@ const char *table_outcome_text(int outcome)
         [TABLE_TOO_MANY_PAUSES] = "the job already has too many active pauses",
         [TABLE_PAUSED_TOO_OFTEN] =
             "the job was paused too often in the last 400 days; use a blackout instead",
+        [TABLE_RETRY_REPEATED] = "a retry of that run is already waiting; `katydid why` says for what, and "
+                                 "`katydid cancel` withdraws it",
         [TABLE_TOO_MANY_JOBS] =
             "the fleet has too many jobs; remove some, or wait for one-off work to expire",
         [TABLE_TOO_MANY_REQUESTS] =

@@ -41,6 +41,18 @@ class Rounds(fleet_case.FleetCase):
         self.assertIn("a run of its own", node.run("retry", "roll", "--wait").stderr)
         self.assertEqual(outcomes(node, "roll"), ["ok", "failed"])
 
+    def test_a_retry_that_waits_is_not_repeated(self):
+        node, two = self.node, self.fleet.join("two", self.node)
+        node.add("pay", "--node", "two", "--shell", IS_RETRY)
+        node.run("run", "pay", "--wait", status=fleet.FAILED)
+        two.stop()
+        node.run("retry", "pay", status=None)
+        self.assertIn("already waiting", node.run("retry", "pay", status=fleet.FAILED).stderr)
+        node.run("cancel", "pay", status=None)
+        node.run("retry", "pay", status=None)
+        two.start()
+        fleet.wait_until(lambda: outcomes(node, "pay") == ["ok"], 60, "the retry after the cancellation runs")
+
     def test_older_run_does_not_clear_a_newer_failure(self):
         node = self.node
         for job, options, start in ("manual", (), "run"), ("each", EACH, "emit"), ("cut", ("--shards", "2"), "emit"):
