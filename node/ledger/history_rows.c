@@ -496,6 +496,8 @@ static bool decides_over(const struct history_item *due, const struct history_ru
         return true;
     if (run->status == LEDGER_OPEN && earlier->status == LEDGER_OPEN) // the latest claim counts
         return run->attempt > earlier->attempt || run->claimed_ms >= earlier->claimed_ms;
+    if (run->status == LEDGER_OK && earlier->status == LEDGER_OK) // its files may have been used already
+        return run->ended_ms < earlier->ended_ms;
     return run->status > earlier->status;
 }
 

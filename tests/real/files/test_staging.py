@@ -174,6 +174,19 @@ class Staging(FilesCase):
         one.run("set", "s", "--unset", "when")
         fleet.wait_until(lambda: log.read_bytes() == b"1x2", 60, "the command switches")
 
+    def test_cancelled_tasks_keep_their_files_and_a_drain_hands_them_over(self):
+        one = self.fleet.first_node()
+        laptop, log = self.fleet.join("laptop", one, "--worker"), pathlib.Path(self.write("log", b""))
+        one.add("sim", "--workers", "--not-node", "one", "--shards", "4", "--attach", self.write("data", b"1"), "--collect", "state",
+                "--shell", f"head -c 8M /dev/urandom >state; echo >>{log}; exec sleep 999")
+        one.run("run", "sim")
+        fleet.wait_until(lambda: log.stat().st_size == 4, 60, "all tasks run")
+        one.run("cancel", "sim")
+        laptop.run("drain")
+        laptop.stop()
+        said = one.run("fetch", "sim", self.fleet.path("results"))
+        self.assertRegex(said.stdout + said.stderr, "(?s)fetched 4 files.*4 tasks that did not succeed")
+
     def test_a_stream_says_that_it_waits_for_its_files(self):
         one = self.fleet.first_node()
         options = "--attach", self.write("data", b"1")

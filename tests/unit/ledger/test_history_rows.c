@@ -249,6 +249,10 @@ static void deciding_run_is_independent_of_row_order(void **state)
     run(&other, &anna, LEDGER_OK, 10000);
     const struct history_run *run = history_deciding_run(&one.items[0]);
     assert_true(run_id_equal(&run->run, &history_deciding_run(&other.items[0])->run));
+    for (size_t late = 0; late < 2; late++) { // as when a laptop wakes up and finishes a task that was redone
+        one.items[0].runs[late].ended_ms += 1000 << late;
+        assert_ptr_equal(history_deciding_run(one.items), &one.items[0].runs[!late]);
+    }
     history_deinit(&one);
     history_deinit(&other);
 }

@@ -20,6 +20,7 @@
 #include "node/runner/exec/environment.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
+#include "proto/record/transient_job.h"
 
 enum { PRELOAD_COUNT = 256, PRELOAD_BYTES = 4 * 1024 * 1024 };
 
@@ -34,9 +35,9 @@ struct fetching {
         size_t count;
         struct arena arena;
     } preload;
-    bool is_users_folder;                                        // the destination was typed, and exists
-    bool is_run_id;                                              // so only the agent says which job is meant
-    size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
+    bool is_users_folder; // the destination was typed, and exists
+    bool is_run_id;       // so only the agent says which job is meant
+    size_t fetched_count, failed_count, open_count, empty_count, unsuccessful_count; // of runs or tasks
 };
 
 static int read_rows(struct client *client, const char *job, const char *run, struct task_rows *rows)
@@ -64,7 +65,9 @@ static const char *insert_job(const char *pattern, const char *job, struct arena
 static uint64_t key_of_folder(const struct fetching *fetching)
 {
     AUTO_FREE char *path = realpath(fetching->destination.path, NULL);
-    return seen_key(SEEN_FETCH, fetching->session->view.job, path ? path : "");
+    char job[NAME_JOB_SIZE]; // the chunks of a batch count as one
+    transient_strip(fetching->session->view.job, job);
+    return seen_key(SEEN_FETCH, job, path ? path : "");
 }
 
 static bool is_users_key(const struct fetching *fetching, const struct node_id *signer)
@@ -159,6 +162,7 @@ static void fetch_row(struct fetching *fetching, const struct control_run *row, 
     int status = failure
                      ? print_failure("%s: %s", subfolder ? subfolder : row->node, reason_text(failure).text)
                      : COMMAND_DONE;
+    fetching->unsuccessful_count += row->files.size_bytes && row->status != LEDGER_OK;
     fetching->destination.preloaded = preload(fetching, row, end);
     if (row->files.size_bytes &&
         destination_download(&fetching->destination, fetching->session, row) != COMMAND_DONE)
@@ -286,6 +290,9 @@ int commands_fetch(const struct command_line *line)
         print_notice("if the job's --collect has changed since the run, or has a variable that holds a path, "
                      "name the files with --expect; "
                      "otherwise distrust the node");
+    if (fetching.unsuccessful_count)
+        print_notice("warning: the files of %s that did not succeed may be incomplete",
+                     print_count(fetching.unsuccessful_count, "task").text);
     if (fetching.empty_count)
         print_notice("%s collected no files", print_count(fetching.empty_count, "task").text);
     if (fetching.open_count)

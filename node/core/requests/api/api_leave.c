@@ -107,14 +107,23 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     coalesce_write_all(api->runs);
-    if (has_other_runs(api) || api->runs->finished_count || may_move(api)) {
+    char job[NAME_JOB_SIZE]; // a drained node is usually switched off next
+    const enum handover_state state =
+        has_other_runs(api) || api->runs->finished_count || may_move(api) ? HANDOVER_BUSY
+        : fleet_is_alone(api->fleet)                                      ? HANDOVER_DONE
+                                     : handover_poll(&api->ledger->contents, job);
+    if (state == HANDOVER_BUSY) {
         answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
         return;
     }
     JOBS_FOR_EACH (i, api->jobs)
         kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER &&
                 !transient_is_job(api->jobs->items[i]->name);
-    if (kept)
+    if (state == HANDOVER_FAILED)
+        answer_close(api->answers, answer, 0,
+                     "drained, but this node may have the only copy of files of job %s; see `katydid status`",
+                     name_short_job(job));
+    else if (kept)
         answer_close(api->answers, answer, 0,
                      "drained; %zu job%s here because no other node is eligible to run %s", kept,
                      kept == 1 ? " stays" : "s stay", kept == 1 ? "it" : "them");
