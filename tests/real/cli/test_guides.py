@@ -3,6 +3,7 @@
 # Each guide gets a new fleet. guide.py describes how its code blocks are run.
 import glob
 import os
+import pathlib
 import re
 import unittest
 
@@ -10,7 +11,9 @@ import fleet
 import fleet_case
 import needs
 import network
-from guide import blocks_of, follow, read
+import suite
+import transcript
+from guide import blocks_of, check_or_record, find_blocks, follow, read, run_line
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
           "secrets", "streams", "webhooks", "files", "root-keys", "parameters", "each", "chains", "rollouts")
@@ -27,29 +30,56 @@ def documents():
 
 
 class Guides(fleet_case.FleetCase):
+    def add_peers(self, nas):
+        for peer in ("pi1", "pi2"):
+            self.fleet.join(peer, nas)
+        fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 60,
+                         "all nodes are alive")
+
     def follow_guide(self, name):
         needs.program(*PROGRAMS.get(name, ())).check()
         nas = self.fleet.first_node("nas")
         nas.run("default-user", fleet.LOGIN)
         if name in ("fleets", "files"):
-            for other in ("pi1", "pi2"):
-                self.fleet.join(other, nas)
-            fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 30,
-                             "all nodes are alive")
+            self.add_peers(nas)
         follow(f"docs/guides/{name}.md", nas)
 
     def test_tutorials(self):
         nas = self.fleet.first_node("nas")
-        for peer in ("pi1", "pi2"):
-            self.fleet.join(peer, nas)
-        fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 60,
-                         "all nodes are alive")
+        self.add_peers(nas)
         output = "".join(follow(f"docs/tutorials/{name}.md", nas) for name in TUTORIALS)
         for text in ("notes/today", "results/6/result:10", "total: 36"):
             self.assertIn(text, output)
 
     def test_readme(self):
-        follow("README.md", self.fleet.node("one"))
+        follow("README.md", self.fleet.node("one"), "A first fleet")
+
+    @suite.slow
+    def test_failover(self):
+        """Stages the top of the README: pi1 is killed during a scheduled run."""
+        job_file, shown = find_blocks("README.md", "katydid")
+        nas = self.fleet.first_node("nas")
+        nas.run("default-user", fleet.LOGIN)
+        self.add_peers(nas)
+        folder = pathlib.Path(self.fleet.folder)
+        (folder / "jobs.yaml").write_text(job_file["body"])
+        (folder / "sync.sh").write_text(f"sleep 1; [ $KATYDID_NODE = pi1 ] && mv {folder}/hold {folder}/held && sleep 600; echo synced")
+        run_line("katydid apply jobs.yaml", nas, folder)
+        if transcript.IS_RECORDING:
+            fleet.wait_until(lambda: nas.ended("sync", "ok"), 90, "a run before the fault")
+        (folder / "hold").touch()
+        fleet.wait_until((folder / "held").exists, 90, "a run is in progress on pi1")
+        self.fleet.node("pi1").kill()
+        moved = fleet.wait_until(lambda: [row for row in nas.runs("sync", status=None) if row["outcome"] == "ok" and row["attempt"] > 1],
+                                 90, "another node has repeated the run")
+        self.fleet.node("pi1").start()
+        why = f"why sync --run {moved[0]['run']}"  # without the id, a slow machine could explain the next run
+        fleet.wait_until(lambda: "agent_died" in nas.run("--json", *why.split(), status=None).stdout, 60, "pi1 reports its lost run")
+        outputs = {"katydid runs sync": nas.run("runs", "sync", status=None).stdout,
+                   "katydid why sync": nas.run(*why.split(), status=None).stdout}
+        if transcript.IS_RECORDING:
+            outputs = {command: run_line(command, nas, folder) for command in outputs}
+        check_or_record("README.md", shown, outputs, nas)
 
 
 for guide in GUIDES:
@@ -77,6 +107,16 @@ class Documents(unittest.TestCase):
         for path in glob.glob("docs/*/*.md", root_dir=fleet.ROOT):
             if any(language == "sh" for language, _ in blocks_of(path)):
                 self.assertIn(os.path.basename(path).removesuffix(".md"), (*TUTORIALS, "device-fleet", *GUIDES, *COVERED_ELSEWHERE))
+
+    def test_every_transcript_is_recorded(self):
+        for path in documents():
+            for body in (body for language, body in blocks_of(path) if language == "console"):
+                self.assertTrue(body.startswith("$ ") and all(output for _, output in transcript.parse(body)), f"{path}:\n{body}")
+
+    def test_only_a_change_of_words_makes_a_transcript_stale(self):
+        shown = "Sat 02:30  failed on nas, took 9 ms; run beef"
+        self.assertEqual(transcript.stale_words(shown, "a warning\nSun 14:00 failed on pi1, took 2s; run 07c1", ["nas"]), [])
+        self.assertEqual(transcript.stale_words(shown, shown.replace("failed", "lost"), ["nas"]), ["failed"])
 
     def test_links_resolve(self):
         for path in documents():
