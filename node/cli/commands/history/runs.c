@@ -174,7 +174,12 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     const struct reason_text reason = local_time_reason(list->zone.zone, row->reason, clock_wall_ms());
     // For a successful run that consists of several tasks, omit the reason, which would only say that all
     // tasks are ok.
-    grid_add(grid, row->task_count && row->status == LEDGER_OK ? "" : reason.text);
+    if (row->task_count && row->status == LEDGER_OK)
+        grid_add(grid, "");
+    else if (!reason.text[0] && row->attempt > 1)
+        grid_add_format(grid, "attempt %u", row->attempt);
+    else
+        grid_add(grid, reason.text);
 }
 
 static bool triggers_differ(const struct control_run *a, const struct control_run *b)
