@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "crdt/scope_match.h"
-
 bool secret_selects(const struct secret_selection *selection, const struct directory_node *node)
 {
     if (node->is_revoked)

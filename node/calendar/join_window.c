@@ -1,6 +1,5 @@
 #include "node/calendar/join_window.h"
 
-#include "node/calendar/duration.h"
 #include "node/calendar/instant.h"
 
 bool window_is_set(const struct definition_trigger *trigger)

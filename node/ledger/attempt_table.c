@@ -5,7 +5,6 @@
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/kept_sets.h"
-#include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"

@@ -1,7 +1,5 @@
 #include "node/ledger/backlog_row.h"
 
-#include "proto/base/ids.h"
-
 #include <string.h>
 
 int64_t backlog_row_lane(const struct backlog_row *row)

@@ -6,7 +6,6 @@
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 void breaker_free(struct breaker *breaker)
 {

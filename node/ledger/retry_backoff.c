@@ -1,12 +1,9 @@
 #include "node/ledger/retry_backoff.h"
 
-#include "crdt/hlc_stamp.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/time_units.h"
 #include "proto/record/definition.h"
-
-#include <string.h>
 
 enum { RETRY_RERUN_COUNT_MAX = 2 }; // reruns of lost attempts, in addition to the configured retries
 

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/ledger/guarantee.h"
 #include "node/runner/exec/environment.h"

@@ -2,9 +2,6 @@
 
 #include <stdlib.h>
 
-#include "proto/base/sorted_array.h"
-#include "proto/base/time_units.h"
-
 void rate_limit_deinit(struct rate_limit *limit)
 {
     free(limit->intervals);

@@ -1,7 +1,6 @@
 #include "node/runner/exec/process_set.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sodium.h>

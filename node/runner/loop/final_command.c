@@ -13,7 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/scope_match.h"
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
 #include "node/runner/loop/runner_state.h"

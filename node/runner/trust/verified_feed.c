@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "node/ledger/collection_failure.h"
-#include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_kind.h"
 #include "node/runner/trust/verified_records.h"

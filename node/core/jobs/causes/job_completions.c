@@ -6,7 +6,6 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/trigger_sources.h"
-#include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"

@@ -3,7 +3,6 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/permission_check.h"
-#include "crdt/scope_match.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"

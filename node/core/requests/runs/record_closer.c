@@ -8,7 +8,6 @@
 // SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
-#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
@@ -26,7 +25,6 @@
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/core/requests/runs/run_tally.h"
-#include "node/ledger/chain_key.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/history_node_runs.h"
 #include "node/ledger/history_page.h"

@@ -19,7 +19,6 @@
 #include "node/core/jobs/job/worker_scope.h"
 #include "node/core/jobs/job/zone_agreement.h"
 #include "node/core/requests/ingest/ingest.h"
-#include "node/core/requests/query/history_query.h"
 #include "node/core/requests/query/peer_query.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/misfire_catch_up.h"
@@ -28,9 +27,6 @@
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
-#include "proto/record/transient_job.h"
-
-#include <string.h>
 
 enum {
     // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended

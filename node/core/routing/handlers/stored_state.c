@@ -13,7 +13,6 @@
 #include "node/core/jobs/job/lost_requests.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/open_occurrences.h"
-#include "node/core/jobs/job/run_record.h"
 #include "node/core/requests/ingest/ledger_apply.h"
 #include "node/core/requests/ingest/withdrawals.h"
 #include "node/core/routing/clone/clone_detection.h"

@@ -30,7 +30,6 @@
 #include "proto/record/transient_job.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #define MODULE fanout
 

@@ -8,7 +8,6 @@
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/causes/ensured_versions.h"
 #include "node/core/jobs/causes/run_cause.h"
-#include "node/core/jobs/causes/upstream_proof.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/job_incident.h"
 #include "node/core/jobs/job/jobs.h"

@@ -10,7 +10,6 @@
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/jobs/voting/vote_round.h"
-#include "node/core/scheduling/scheduler/condition_wait.h"
 #include "node/core/scheduling/scheduler/launch_request.h"
 #include "node/core/scheduling/scheduler/misfire_catch_up.h"
 #include "node/core/scheduling/scheduler/schedule.h"

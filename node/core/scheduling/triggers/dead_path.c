@@ -1,6 +1,5 @@
 #include "node/core/scheduling/triggers/dead_path.h"
 
-#include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
