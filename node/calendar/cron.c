@@ -14,7 +14,6 @@ enum {
 // [from_s, found_s) matches), because most periods would otherwise find the same match again.
 struct walk {
     const struct cron *cron;
-    const struct zone *zone;
     struct trigger_rules rules;
     int64_t from_s;
     int64_t found_s;
@@ -171,7 +170,7 @@ static int64_t second_after(int64_t after_ms)
 bool cron_next(const struct cron *cron, const struct zone *zone, struct trigger_rules rules, int64_t after_ms,
                int64_t *ret_due_ms)
 {
-    struct walk walk = {cron, zone, rules, 1, 0};
+    struct walk walk = {cron, rules, 1, 0};
     int64_t at_s = second_after(after_ms);
     int64_t match_s, due_s;
     struct zone_period period = zone_period_at(zone, at_s);
@@ -196,7 +195,7 @@ bool cron_next(const struct cron *cron, const struct zone *zone, struct trigger_
 bool cron_is_moved(const struct cron *cron, const struct zone *zone, struct trigger_rules rules,
                    int64_t due_ms, int64_t *ret_local_s)
 {
-    struct walk walk = {cron, zone, rules, 1, 0};
+    struct walk walk = {cron, rules, 1, 0};
     int64_t due_s = calendar_floor_divide(due_ms, 1000), wall_s, local_s;
     struct zone_period period = zone_period_at(zone, due_s);
     if (period.start_s != due_s || !gap_fires(&walk, &period))
@@ -250,7 +249,7 @@ static int64_t count_local(const struct cron *cron, int64_t from_s, int64_t to_s
 uint64_t cron_count(const struct cron *cron, const struct zone *zone, struct trigger_rules rules,
                     int64_t after_ms, int64_t until_ms)
 {
-    struct walk walk = {cron, zone, rules, 1, 0};
+    struct walk walk = {cron, rules, 1, 0};
     int64_t end_s = second_after(until_ms); // exclusive
     int64_t count = 0, at_s = second_after(after_ms);
     struct zone_period period = zone_period_at(zone, at_s);
