@@ -79,7 +79,7 @@ static int compare_use(const void *left, const void *right)
         return !(*a)->admission - !(*b)->admission;
     const struct admission *one = &(*a)->admission->body.admission, *other = &(*b)->admission->body.admission;
     int order = memcmp(&one->invite, &other->invite, sizeof one->invite);
-    return order ? order : (one->use > other->use) - (one->use < other->use);
+    return order ? order : ORDER_OF(one->use, other->use);
 }
 
 // Marks the nodes that share one use of an invite. Nothing shows which of them the operator meant.

@@ -9,7 +9,7 @@ int claims_compare(uint64_t generation, uint64_t incarnation, const struct membe
 {
     if (generation != node->generation)
         return generation < node->generation ? -1 : 1;
-    return (incarnation > node->incarnation) - (incarnation < node->incarnation);
+    return ORDER_OF(incarnation, node->incarnation);
 }
 
 // Returns true if the version (generation, incarnation) of a record is implausibly far ahead of the version

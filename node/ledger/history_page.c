@@ -63,7 +63,7 @@ int history_page_compare_ends(const void *element, const void *key)
     const struct history_page_end *left = element, *right = key;
     if (left->at_ms != right->at_ms)
         return left->at_ms > right->at_ms ? -1 : 1;
-    return (left->series > right->series) - (left->series < right->series);
+    return ORDER_OF(left->series, right->series);
 }
 
 static void add_end(struct history_page *page, struct history_page_end end)

@@ -12,7 +12,7 @@ static int compare_series(const struct history_item *a, const struct history_ite
 {
     int order = strcmp(a->job, b->job);
     if (!order)
-        order = (a->incarnation > b->incarnation) - (a->incarnation < b->incarnation);
+        order = ORDER_OF(a->incarnation, b->incarnation);
     return order ? order : attempts_key_compare_series(&a->key, &b->key);
 }
 

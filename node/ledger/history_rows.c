@@ -353,7 +353,7 @@ static int compare_parent(const struct history_item *left, const struct history_
 {
     int order = strcmp(left->job, right->job);
     if (!order)
-        order = (left->incarnation > right->incarnation) - (left->incarnation < right->incarnation);
+        order = ORDER_OF(left->incarnation, right->incarnation);
     if (!order)
         order = sorted_by_int64(&left->key.due_ms, &right->key.due_ms);
     if (order)

@@ -22,7 +22,7 @@ int bytes_compare(struct bytes a, struct bytes b)
 {
     size_t shared = MIN_OF(a.size, b.size);
     int order = shared ? memcmp(a.data, b.data, shared) : 0;
-    return order ? order : (a.size > b.size) - (a.size < b.size);
+    return order ? order : ORDER_OF(a.size, b.size);
 }
 
 void buffer_deinit(struct buffer *buffer)

@@ -19,7 +19,7 @@ int sorted_pointers_by_node(const void *element, const void *id)
 int sorted_by_int64(const void *element, const void *key)
 {
     int64_t left = *(const int64_t *)element, right = *(const int64_t *)key;
-    return (left > right) - (left < right);
+    return ORDER_OF(left, right);
 }
 
 int sorted_by_uint64(const void *element, const void *key)

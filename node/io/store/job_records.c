@@ -129,7 +129,7 @@ struct records {              // record ids, sorted in the same order on every n
 static int compare_rows(const void *a, const void *b)
 {
     const struct found *left = a, *right = b;
-    int order = (left->ledger > right->ledger) - (left->ledger < right->ledger);
+    int order = ORDER_OF(left->ledger, right->ledger);
     return order ? order : (left->at_ms < right->at_ms) - (left->at_ms > right->at_ms);
 }
 

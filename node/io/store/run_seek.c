@@ -95,7 +95,7 @@ static int by_due(const void *element, const void *key)
     const struct item *a = element, *b = key;
     if (a->due_ms != b->due_ms)
         return a->due_ms < b->due_ms ? -1 : 1;
-    return (a->series > b->series) - (a->series < b->series);
+    return ORDER_OF(a->series, b->series);
 }
 
 static void insert(struct sweep *sweep, struct item item)

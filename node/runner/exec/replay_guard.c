@@ -327,7 +327,7 @@ static int compare_members(const void *a, const void *b)
         return left->group < right->group ? -1 : 1;
     if (left->due_ms != right->due_ms)
         return left->due_ms < right->due_ms ? -1 : 1;
-    return (left->entry > right->entry) - (left->entry < right->entry);
+    return ORDER_OF(left->entry, right->entry);
 }
 
 static struct groups sort_into_groups(const struct replay_guard *guard, bool by_pool)

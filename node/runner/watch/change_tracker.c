@@ -123,7 +123,7 @@ struct removed { // a known file that is absent now
 static int compare_fingerprints(const void *a, const void *b)
 {
     const struct removed *left = a, *right = b;
-    return (left->fingerprint > right->fingerprint) - (left->fingerprint < right->fingerprint);
+    return ORDER_OF(left->fingerprint, right->fingerprint);
 }
 
 // Lists the removed files by fingerprint, which a rename does not change. The caller frees the result.
