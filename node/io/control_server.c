@@ -376,8 +376,7 @@ static void send_frame(struct control_client *client, struct bytes message)
         return;
     }
     client->undrained_size += size;
-    buffer_add_u32(&client->output, (uint32_t)message.size);
-    buffer_add(&client->output, message.data, message.size);
+    buffer_add_blob(&client->output, message);
     if (!client->writing.size)
         write_output(client);
 }

@@ -320,7 +320,6 @@ void audit_range_encode(const struct audit_range *range, struct buffer *out)
 {
     buffer_add(out, &range->after, sizeof range->after);
     buffer_add(out, &range->until, sizeof range->until);
-    buffer_add_u32(out, (uint32_t)range->items.size);
-    buffer_add(out, range->items.data, range->items.size);
+    buffer_add_blob(out, range->items);
     buffer_add(out, range->arrivals.data, range->arrivals.size);
 }

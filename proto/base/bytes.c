@@ -77,6 +77,12 @@ void buffer_add_u64(struct buffer *buffer, uint64_t value)
     buffer_add_number(buffer, value, 8);
 }
 
+void buffer_add_blob(struct buffer *buffer, struct bytes blob)
+{
+    buffer_add_u32(buffer, (uint32_t)blob.size);
+    buffer_add(buffer, blob.data, blob.size);
+}
+
 void buffer_drop_front(struct buffer *buffer, size_t size)
 {
     assert(size <= buffer->size);

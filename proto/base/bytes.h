@@ -56,6 +56,7 @@ void buffer_add_u8(struct buffer *buffer, uint8_t value);
 void buffer_add_u16(struct buffer *buffer, uint16_t value);
 void buffer_add_u32(struct buffer *buffer, uint32_t value);
 void buffer_add_u64(struct buffer *buffer, uint64_t value);
+void buffer_add_blob(struct buffer *buffer, struct bytes blob); // its size as a u32, then its bytes
 void buffer_drop_front(struct buffer *buffer, size_t size);
 struct bytes buffer_view(const struct buffer *buffer); // valid until the buffer changes
 

@@ -41,8 +41,7 @@ bool message_list_append(struct buffer *list, struct bytes item, size_t size_max
     if (!list->size)
         buffer_add_u32(list, 0);
     bytes_store(count + 1, list->data, sizeof count);
-    buffer_add_u32(list, (uint32_t)item.size);
-    buffer_add(list, item.data, item.size);
+    buffer_add_blob(list, item);
     return true;
 }
 

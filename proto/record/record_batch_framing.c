@@ -3,8 +3,7 @@
 void record_batch_add(struct buffer *batch, struct bytes envelope)
 {
     assert(envelope.size <= LIMIT_RECORD_SIZE_MAX);
-    buffer_add_u32(batch, (uint32_t)envelope.size);
-    buffer_add(batch, envelope.data, envelope.size);
+    buffer_add_blob(batch, envelope);
 }
 
 bool record_batch_next(struct reader *reader, struct bytes *ret_envelope)

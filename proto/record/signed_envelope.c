@@ -149,8 +149,7 @@ void envelope_write(const struct envelope *envelope, struct buffer *out)
     buffer_add_u8(out, envelope->version);
     buffer_add(out, envelope->signer.b, sizeof envelope->signer.b);
     buffer_add(out, envelope->signature.b, sizeof envelope->signature.b);
-    buffer_add_u32(out, (uint32_t)envelope->body.size);
-    buffer_add(out, envelope->body.data, envelope->body.size);
+    buffer_add_blob(out, envelope->body);
     buffer_add(out, envelope->proof.data, envelope->proof.size);
 }
 

@@ -211,8 +211,7 @@ static void add_frame(struct format_body *body, const struct control_reply *repl
         return;
     copy.last = reply->kind == CONTROL_REPLY_END; // the gateway always ends with such a reply
     control_reply_encode(&copy, &message);
-    buffer_add_u32(&body->text, (uint32_t)message.size);
-    buffer_add(&body->text, message.data, message.size);
+    buffer_add_blob(&body->text, buffer_view(&message));
 }
 
 static bool is_allowed(const struct control_request *request)

@@ -340,8 +340,7 @@ static int list_missing(struct result_set *set, struct bytes want)
             range.until = last;
             break;
         }
-        buffer_add_u32(&entries, (uint32_t)entry.size);
-        buffer_add(&entries, entry.data, entry.size);
+        buffer_add_blob(&entries, entry);
         buffer_add_u64(&arrivals, (uint64_t)sqlite3_column_int64(rows, 2));
     }
     range.arrivals = buffer_view(&arrivals);

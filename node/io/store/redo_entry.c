@@ -3,12 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-static void add_bytes(struct buffer *out, struct bytes bytes)
-{
-    buffer_add_u32(out, (uint32_t)bytes.size);
-    buffer_add(out, bytes.data, bytes.size);
-}
-
 static struct bytes read_bytes(struct reader *reader)
 {
     const size_t size = reader_u32(reader);
@@ -17,7 +11,7 @@ static struct bytes read_bytes(struct reader *reader)
 
 static void add_text(struct buffer *out, const char *text)
 {
-    add_bytes(out, bytes_of(text, strlen(text) + 1));
+    buffer_add_blob(out, bytes_of(text, strlen(text) + 1));
 }
 
 static const char *read_text(struct reader *reader)
@@ -40,7 +34,7 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
         buffer_add(out, &write->record, sizeof write->record);
         buffer_add_u64(out, write->stamp);
         buffer_add_u8(out, write->record_kind);
-        add_bytes(out, write->envelope);
+        buffer_add_blob(out, write->envelope);
         return true;
     case EFFECT_WRITE_EVENT_LOG:
         add_text(out, write->log_entry.job);
@@ -60,14 +54,14 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
         return true;
     case EFFECT_WRITE_META:
         add_text(out, write->key);
-        add_bytes(out, write->value);
+        buffer_add_blob(out, write->value);
         return true;
     case EFFECT_WRITE_BACKLOG:
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
     case EFFECT_WRITE_TOMBSTONE:
     case EFFECT_WRITE_DELIVERIES:
-        add_bytes(out, write->value);
+        buffer_add_blob(out, write->value);
         return true;
     default:
         out->size--;

@@ -181,10 +181,8 @@ struct masker *masker_new(const struct bytes *values, size_t count)
     // Allocated at its full size, because growing would leave copies that nothing erases.
     GROW(masker->values.data, size + 4 * (count + 1), masker->values.capacity);
     buffer_add_u32(&masker->values, (uint32_t)count);
-    for (size_t i = 0; i < count; i++) {
-        buffer_add_u32(&masker->values, (uint32_t)values[i].size);
-        buffer_add(&masker->values, values[i].data, values[i].size);
-    }
+    for (size_t i = 0; i < count; i++)
+        buffer_add_blob(&masker->values, values[i]);
     return masker;
 }
 

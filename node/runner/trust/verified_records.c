@@ -167,8 +167,7 @@ bool verified_repair(struct verified_records *verified)
 static void export_record(const struct hash *id, struct bytes envelope, struct buffer *out)
 {
     buffer_add(out, id->b, sizeof id->b);
-    buffer_add_u32(out, (uint32_t)envelope.size);
-    buffer_add(out, envelope.data, envelope.size);
+    buffer_add_blob(out, envelope);
 }
 
 void verified_export_identity(const struct verified_records *verified, struct buffer *out)

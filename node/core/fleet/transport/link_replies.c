@@ -17,8 +17,7 @@ void links_send_reply(struct net *net, const struct node_id *node, struct bytes 
         return;
     }
     link_table_index(&net->links, link, LINK_DEFERRING);
-    buffer_add_u32(&link->replies, (uint32_t)body.size);
-    buffer_add(&link->replies, body.data, body.size);
+    buffer_add_blob(&link->replies, body);
 }
 
 void links_flush_replies(struct net *net, struct link *link)

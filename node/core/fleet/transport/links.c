@@ -278,8 +278,7 @@ void links_identify(struct net *net, const struct address *address)
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)
 {
     buffer_add_u8(queue, type);
-    buffer_add_u32(queue, (uint32_t)body.size);
-    buffer_add(queue, body.data, body.size);
+    buffer_add_blob(queue, body);
 }
 
 void links_send_on(struct net *net, struct link *link, enum message_type type, struct bytes body)
