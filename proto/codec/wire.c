@@ -1,5 +1,7 @@
 #include "proto/codec/wire.h"
 
+#include "proto/base/limits.h"
+
 struct wire wire_reading(struct bytes input)
 {
     return (struct wire){.reader = {.rest = input}};
@@ -34,6 +36,12 @@ void wire_number(struct wire *wire, void *member, size_t member_size, size_t siz
     wire_bytes(wire, bytes, size);
     if (!wire->out)
         wire_store(bytes_load(bytes, size), member, member_size);
+}
+
+void wire_wall_ms(struct wire *wire, int64_t *member_ms)
+{
+    WIRE_NUMBER(wire, *member_ms, 8);
+    wire_check(wire, *member_ms >= 0 && *member_ms <= LIMIT_WALL_MS_MAX);
 }
 
 void wire_bool(struct wire *wire, bool *member)

@@ -27,6 +27,7 @@ void wire_check(struct wire *wire, bool holds); // when reading, records an erro
 #define WIRE_NUMBER(wire, member, size) wire_number(wire, &(member), sizeof(member), size)
 void wire_number(struct wire *wire, void *member, size_t member_size, size_t size);
 void wire_bool(struct wire *wire, bool *member);
+void wire_wall_ms(struct wire *wire, int64_t *member_ms); // a Unix time from 0 to LIMIT_WALL_MS_MAX
 #define WIRE_BYTES(wire, array) wire_bytes(wire, array, sizeof(array))
 void wire_bytes(struct wire *wire, void *member, size_t size);
 // Reads or writes a valid "namespace/name" after its length. When reading, `member` must be zeroed.

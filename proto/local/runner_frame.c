@@ -13,12 +13,6 @@ enum {
 
 // ---- frame fields: each function both encodes and decodes ----
 
-static void wall(struct wire *wire, int64_t *member_ms)
-{
-    WIRE_NUMBER(wire, *member_ms, 8);
-    wire_check(wire, *member_ms >= 0 && *member_ms <= LIMIT_WALL_MS_MAX);
-}
-
 static void text(struct wire *wire, char *member, size_t capacity)
 {
     uint8_t size = wire->out ? (uint8_t)strlen(member) : 0;
@@ -60,7 +54,7 @@ static void start(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, start->definition.b);
     WIRE_NUMBER(wire, start->trigger, 2);
     target(wire, start);
-    wall(wire, &start->due_ms);
+    wire_wall_ms(wire, &start->due_ms);
     WIRE_NUMBER(wire, start->cause, 1);
     WIRE_BYTES(wire, start->cause_record.b);
     WIRE_NUMBER(wire, start->member.change, 1);
@@ -121,13 +115,13 @@ static void reason(struct wire *wire, struct frame *frame)
 static void process(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->pid, 4);
-    wall(wire, &frame->started_ms);
+    wire_wall_ms(wire, &frame->started_ms);
     wire_check(wire, frame->pid >= 0);
 }
 
 static void end(struct wire *wire, struct frame *frame)
 {
-    wall(wire, &frame->result.ended_ms);
+    wire_wall_ms(wire, &frame->result.ended_ms);
     WIRE_NUMBER(wire, frame->result.status, 1);
     WIRE_NUMBER(wire, frame->result.exit_code, 4);
     WIRE_NUMBER(wire, frame->result.signal, 4);
@@ -224,7 +218,7 @@ static void decline(struct wire *wire, struct frame *frame)
 
 static void due(struct wire *wire, struct frame *frame)
 {
-    wall(wire, &frame->start.due_ms);
+    wire_wall_ms(wire, &frame->start.due_ms);
 }
 
 static void batch(struct wire *wire, struct frame *frame)

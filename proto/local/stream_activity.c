@@ -1,6 +1,5 @@
 #include "proto/local/stream_activity.h"
 
-#include "proto/base/limits.h"
 #include "proto/codec/wire.h"
 
 void stream_activity_wire(struct wire *wire, struct stream_activity *activity)
@@ -8,10 +7,8 @@ void stream_activity_wire(struct wire *wire, struct stream_activity *activity)
     int64_t *const times_ms[] = {&activity->since_ms, &activity->last_line_ms, &activity->last_error_ms};
     uint8_t size = (uint8_t)strlen(activity->last_error);
     static_assert(sizeof activity->last_error == UINT8_MAX + 1, "any size must fit");
-    for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
-        WIRE_NUMBER(wire, *times_ms[i], 8);
-        wire_check(wire, *times_ms[i] >= 0 && *times_ms[i] <= LIMIT_WALL_MS_MAX);
-    }
+    for (size_t i = 0; i < COUNT_OF(times_ms); i++)
+        wire_wall_ms(wire, times_ms[i]);
     WIRE_NUMBER(wire, activity->line_count, 8);
     WIRE_NUMBER(wire, size, 1);
     wire_bytes(wire, activity->last_error, size);

@@ -23,10 +23,8 @@ static void health(struct wire *wire, struct arena *arena, void *item)
                                  &summary->retry_ms};
     layout_job_name(wire, health->job);
     WIRE_NUMBER(wire, health->incarnation, 8);
-    for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
-        WIRE_NUMBER(wire, *times_ms[i], 8);
-        wire_check(wire, *times_ms[i] >= 0 && *times_ms[i] <= LIMIT_WALL_MS_MAX);
-    }
+    for (size_t i = 0; i < COUNT_OF(times_ms); i++)
+        wire_wall_ms(wire, times_ms[i]);
     WIRE_NUMBER(wire, summary->state, 1);
     WIRE_NUMBER(wire, summary->status, 1);
     WIRE_NUMBER(wire, summary->last_status, 1);

@@ -12,7 +12,7 @@ void vote_wire_floor(struct wire *wire, struct vote_floor *floor)
 {
     WIRE_BYTES(wire, floor->list.b);
     WIRE_BYTES(wire, floor->lists.b);
-    ballot_wire_date(wire, &floor->date_ms);
+    wire_wall_ms(wire, &floor->date_ms);
 }
 
 static void wire_request(struct wire *wire, struct vote_request *request)
@@ -41,7 +41,7 @@ static void wire_seal(struct wire *wire, struct vote_seal *seal, bool is_reply)
     WIRE_BYTES(wire, seal->lists.b);
     if (!is_reply)
         return;
-    ballot_wire_date(wire, &seal->latest_ms);
+    wire_wall_ms(wire, &seal->latest_ms);
     vote_wire_floor(wire, &seal->floor);
 }
 
@@ -54,7 +54,7 @@ static void wire_page(struct wire *wire, struct vote_page *page, bool is_reply)
     if (!is_reply)
         return;
     wire_bool(wire, &page->is_end);
-    ballot_wire_date(wire, &page->mark_ms);
+    wire_wall_ms(wire, &page->mark_ms);
     WIRE_NUMBER(wire, page->count, 1);
     wire_check(wire, page->count <= COUNT_OF(page->rows));
     for (size_t i = 0; !wire->failed && i < page->count; i++)

@@ -7,12 +7,6 @@
 
 enum { ALIAS_SPAN_MS = 26 * 3600 * 1000 }; // largest difference between two UTC offsets
 
-void ballot_wire_date(struct wire *wire, int64_t *date_ms)
-{
-    WIRE_NUMBER(wire, *date_ms, 8);
-    wire_check(wire, *date_ms >= 0 && *date_ms <= LIMIT_WALL_MS_MAX);
-}
-
 void ballot_wire_value(struct wire *wire, struct ballot_value *value)
 {
     WIRE_BYTES(wire, value->list.b);
@@ -20,7 +14,7 @@ void ballot_wire_value(struct wire *wire, struct ballot_value *value)
     WIRE_BYTES(wire, value->alias.b);
     WIRE_BYTES(wire, value->target.b);
     WIRE_BYTES(wire, value->occurrence.b);
-    ballot_wire_date(wire, &value->date_ms);
+    wire_wall_ms(wire, &value->date_ms);
     WIRE_NUMBER(wire, value->attempt, 2);
     WIRE_BYTES(wire, value->node.b);
     WIRE_BYTES(wire, value->nonce);

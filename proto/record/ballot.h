@@ -52,7 +52,6 @@ struct ballot_votes { // the payload of FRAME_VOTES
 void ballot_wire(struct wire *wire, struct ballot *ballot);
 void ballot_wire_value(struct wire *wire, struct ballot_value *value);
 void ballot_wire_votes(struct wire *wire, struct ballot_votes *votes);
-void ballot_wire_date(struct wire *wire, int64_t *date_ms);
 
 void ballot_encode(const struct ballot *ballot, struct buffer *out);
 // Returns the `run` of a due time, of a cause, or of both. The other argument is zero.

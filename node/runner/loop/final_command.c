@@ -53,15 +53,11 @@ static struct processes_run *find_waiting(const struct runner *runner, struct ru
 
 static void wire_plan(struct wire *wire, struct plan *plan)
 {
-    struct bytes *const parts[] = {&plan->started, &plan->definition, &plan->names, &plan->environment};
     children_wire_authority(wire, &plan->authority);
-    for (size_t i = 0; i < COUNT_OF(parts); i++) {
-        WIRE_NUMBER(wire, parts[i]->size, 4);
-        if (wire->out)
-            buffer_add(wire->out, parts[i]->data, parts[i]->size);
-        else
-            *parts[i] = reader_bytes(&wire->reader, parts[i]->size);
-    }
+    wire_blob(wire, &plan->started, 4);
+    wire_blob(wire, &plan->definition, 4);
+    wire_blob(wire, &plan->names, 4);
+    wire_blob(wire, &plan->environment, 4);
 }
 
 static struct plan read_plan(const struct runner *runner, const struct run_id *id)

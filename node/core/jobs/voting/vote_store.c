@@ -124,7 +124,7 @@ void vote_store_load(struct vote_store *store, const char *key, struct bytes val
     const bool is_mark = text_after(key, MARK_PREFIX) != NULL;
     WIRE_BYTES(&wire, job.b);
     if (is_mark)
-        ballot_wire_date(&wire, &row.value.date_ms);
+        wire_wall_ms(&wire, &row.value.date_ms);
     else
         vote_wire_row(&wire, &row);
     if (!wire_is_done(&wire)) // safe, because every start is treated as a restore
