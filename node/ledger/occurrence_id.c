@@ -49,6 +49,14 @@ struct run_id run_id_of(const struct occurrence_id *occurrence, const struct nod
     return run;
 }
 
+bool run_id_fits_claim(const struct ledger_claim *claim)
+{
+    const struct occurrence_id occurrence = occurrence_id_of(&claim->occurrence);
+    const struct run_id run =
+        run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
+    return run_id_equal(&run, &claim->run);
+}
+
 struct hash job_hash_of(const char *job, uint64_t incarnation)
 {
     struct hasher hasher;

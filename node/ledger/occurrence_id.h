@@ -8,6 +8,7 @@
 
 #include "proto/base/ids.h"
 
+struct ledger_claim;
 struct ledger_occurrence;
 struct ledger_root;
 
@@ -25,6 +26,9 @@ struct occurrence_id occurrence_id_as_upstream(const struct ledger_occurrence *o
 // Returns the id of the run in which `node`, in `generation`, executes `attempt` (counted from 1).
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt);
+// Returns true if the run id is derived from the claim's own fields. Otherwise a claim could assign another
+// node's run to a different executor.
+bool run_id_fits_claim(const struct ledger_claim *claim);
 // Returns the job's rendezvous hashing key: a hash of its name and incarnation.
 struct hash job_hash_of(const char *job, uint64_t incarnation);
 

@@ -134,16 +134,6 @@ static bool is_in_time(const struct ledger_claim *claim)
            due_ms + more_ms <= claim->at_ms + SCHEDULE_AHEAD_MS + COALESCE_BLOCK_MS;
 }
 
-// Returns true if the run id is derived from the claim's own fields. Otherwise a claim could assign another
-// node's run to a different executor.
-static bool names_its_run(const struct ledger_claim *claim)
-{
-    const struct occurrence_id occurrence = occurrence_id_of(&claim->occurrence);
-    const struct run_id run =
-        run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
-    return run_id_equal(&run, &claim->run);
-}
-
 // Returns true if the claim is valid. Among other things, its epoch must come from the signer's own takeover,
 // and a claim that assigns the run to another node must cover only a single due time.
 static bool is_valid_claim(const struct job *job, const struct ledger_claim *claim,
@@ -153,7 +143,7 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
         node_id_equal(&claim->executor, signer) || (claim->count == 1 && !job->spec.is_per_node);
     return claim->epoch.number && node_id_equal(&claim->epoch.node, signer) && is_for_one &&
            is_in_time(claim) && (is_due(job, claim) || run_version_may_be_rival(job, &claim->definition)) &&
-           names_its_run(claim);
+           run_id_fits_claim(claim);
 }
 
 static size_t quota_below(const struct ingest *ingest, size_t excess_max)

@@ -38,12 +38,8 @@ static void send_reply(struct takeovers *takeovers, const struct message_dispatc
 static bool is_valid_claim(const struct job *job, const struct ledger_claim *claim)
 {
     const struct node_id *target = &claim->occurrence.target;
-    const struct occurrence_id occurrence = occurrence_id_of(&claim->occurrence);
-    const struct run_id run =
-        run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
     bool is_for_executor = run_target_of(target) != RUN_ONE_NODE || node_id_equal(target, &claim->executor);
-    return run_id_equal(&run, &claim->run) && is_for_executor && !job->spec.is_per_node &&
-           claim->epoch.number;
+    return run_id_fits_claim(claim) && is_for_executor && !job->spec.is_per_node && claim->epoch.number;
 }
 
 // Returns true if the node that asks us to run an attempt is, in our ranking, one of the job's replicas. If
