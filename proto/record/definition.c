@@ -315,7 +315,7 @@ bool definition_needs_kill_settings(const struct definition *definition)
            definition->kill_signal != DEFINITION_KILL_SIGNAL_TERM;
 }
 
-static bool needs_rollouts_tag(const struct definition *definition)
+bool definition_needs_rollouts_tag(const struct definition *definition)
 {
     return definition_needs_rollouts(definition) || definition->finally;
 }
@@ -343,7 +343,7 @@ static const struct {
                      {FEATURES_PARAMETERS, definition_needs_parameters},
                      {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_TREES, definition_needs_trees},
-                     {FEATURES_ROLLOUTS, needs_rollouts_tag},
+                     {FEATURES_ROLLOUTS, definition_needs_rollouts_tag},
                      {FEATURES_EACH, definition_has_each},
                      {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_TRIGGER_IDS, lists_trigger_ids},

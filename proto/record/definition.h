@@ -366,7 +366,8 @@ bool definition_is_service(const struct definition *definition);
 bool definition_is_ensured(const struct definition *definition);
 bool definition_has_releases(
     const struct definition *definition); // a service or `ensure`; its edits are rolled out
-bool definition_needs_rollouts(const struct definition *definition); // see FEATURES_ROLLOUTS
+bool definition_needs_rollouts(const struct definition *definition);     // see FEATURES_ROLLOUTS
+bool definition_needs_rollouts_tag(const struct definition *definition); // also for `finally`
 // Returns true if `fallback` can start for the runs of `current`: both are services or have `ensure`, with
 // one trigger.
 bool definition_may_fall_back(const struct definition *current, const struct definition *fallback);

@@ -130,8 +130,7 @@ const char *features_find_missing(const struct features *features, const struct 
         return FEATURES_SEALED_FILES;
     if (definition_needs_trees(definition) && !features_has(features, FEATURES_TREES))
         return FEATURES_TREES;
-    if ((definition_needs_rollouts(definition) || definition->finally) &&
-        !features_has(features, FEATURES_ROLLOUTS))
+    if (definition_needs_rollouts_tag(definition) && !features_has(features, FEATURES_ROLLOUTS))
         return FEATURES_ROLLOUTS;
     if (definition->is_serial_chain && !features_has(features, FEATURES_CHAINS))
         return FEATURES_CHAINS;

@@ -23,8 +23,8 @@ void runner_feed_bytes(struct self *self, struct bytes envelope)
 // the runner finds them by name and can request a record only by its id.
 static bool is_stop_record(const struct table_record *record)
 {
-    return record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME ||
-           record->kind == TABLE_RECORD_DELETE || record->kind == TABLE_RECORD_SECRET;
+    return table_record_is_pause_or_resume(record) || record->kind == TABLE_RECORD_DELETE ||
+           record->kind == TABLE_RECORD_SECRET;
 }
 
 void runner_feed_stops(struct self *self)
