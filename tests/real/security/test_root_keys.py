@@ -95,11 +95,12 @@ class RootKeys(Desk):
 
     def test_peers_that_the_thief_has_made_workers_or_purged_return(self):
         two, three, planted = self.fleet.join("two", self.one), self.fleet.join("three", self.one), self.fleet.node("planted")
+        worker = self.fleet.join("worker", self.one, "--worker")
         self.add_beat()
         entry, thief = self.head(), self.grant_thief(self.one)
         planted.run("join", "-", "--name", "planted", stdin=self.as_thief(self.one, *thief, "invite").stdout)
         planted.start()
-        fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 4 for node in (self.one, planted)), 60, "all know each other")
+        fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 5 for node in (self.one, planted)), 60, "all know each other")
         self.as_thief(self.one, *thief, "expel", "three", "--purge")
         for node in two, self.one:
             self.as_thief(planted, *thief, "role", node.name, "worker")
@@ -107,6 +108,7 @@ class RootKeys(Desk):
             fleet.wait_until(lambda: node.status()["members"]["alive"] == 2, 60, f"{node} knows only the thief's peer")
         self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
         self.await_recovery(self.one, two, three)
+        fleet.wait_until(lambda: "reloading all records" in worker.log_text(), 60, "the worker has the checkpoint")
 
     def test_owner_who_was_locked_out_by_a_fork_returns(self):
         two = self.fleet.join("two", self.one)

@@ -257,7 +257,8 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
 void fleet_forget_address(struct fleet *fleet, const struct node_id *id)
 {
     const struct directory_node *node = directory_find(&fleet->self->directory, id);
-    if (!node || !directory_node_may_admit(node))
+    const struct directory_node *self = directory_find(&fleet->self->directory, &fleet->self->id);
+    if (!node || !self || !(directory_node_may_admit(node) || directory_node_may_admit(self)))
         fleet_write_member(fleet, id, EFFECT_WRITE_MUST, (struct bytes){0});
 }
 

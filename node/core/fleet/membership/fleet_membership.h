@@ -212,8 +212,8 @@ void fleet_load_member(struct fleet *fleet, struct bytes envelope); // call whil
 // Persists a node's membership record, or deletes it if `record` is empty.
 void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effect_write_class class,
                         struct bytes record);
-// Deletes that record, unless the node has ever been a peer: a checkpoint can make its removal void, and must
-// then reach it.
+// Deletes that record, unless either node has ever been a peer: a checkpoint can make its removal void, and
+// must then reach it.
 void fleet_forget_address(struct fleet *fleet, const struct node_id *id);
 // Adds addresses at which gossip looks for other nodes, and logs each one that they displace. Call once the
 // node is loaded.

@@ -38,7 +38,7 @@ void expulsion_notify(struct core *core, struct link *link, const struct node_id
     link->is_closing = true;
 }
 
-// The node's stored address stays unless it is purged, because a checkpoint can make the expulsion void.
+// The node's stored address stays, because a checkpoint can make the expulsion void.
 static void expel_peer(struct core *core, const struct directory_node *node)
 {
     if (links_is_open(&core->net, &node->id)) {
@@ -47,8 +47,6 @@ static void expel_peer(struct core *core, const struct directory_node *node)
     }
     event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
-    if (node->is_purged)
-        fleet_forget_address(&core->fleet, &node->id);
     sync_forget(&core->net, &node->id);
 }
 
