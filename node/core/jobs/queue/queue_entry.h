@@ -53,6 +53,7 @@ struct queue_entry {
     enum queue_state state;
     // The entry may not start until queue_open_gate() is called. Until then it is not listed in `lane`.
     bool is_gated;
+    bool has_passed;                       // it has started despite a reservation
     uint64_t since_ms;                     // time of the last state change
     uint64_t ready_ms;                     // time of arrival, or end of the last time slice
     uint64_t extra_end_ms;                 // end of the extra turn in which the entry is running, or 0

@@ -36,7 +36,8 @@ bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_en
 bool queue_is_barred(const struct queue *queue, const struct queue_lane *lane,
                      const struct queue_amounts *free)
 {
-    return leaves_last_slot(queue, lane) || exceeds_quota(lane) ||
+    return leaves_last_slot(queue, lane) || lane->quota_wanted > lane->quota.slots + QUEUE_PASS_COUNT_MAX ||
+           exceeds_quota(lane) ||
            (lane->demand.of[QUEUE_LIMITED_SLOTS] && free->of[QUEUE_LIMITED_SLOTS] <= 0);
 }
 

@@ -486,6 +486,15 @@ static enum queue_move freeze(struct queue *queue, const struct victim *victim, 
     return QUEUE_FREEZE;
 }
 
+// Counts a waiting entry towards its key's quota, and returns true if it is within that.
+static bool may_reserve(struct queue *queue, const struct queue_lane *lane)
+{
+    for (size_t i = 0; lane->quota.slots && i < queue->lane_count; i++)
+        if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
+            queue->lanes[i]->quota_wanted += lane->demand.of[QUEUE_SLOTS];
+    return !lane->quota.slots || lane->quota_used + lane->quota_wanted <= lane->quota.slots;
+}
+
 // Tries to start or resume `entry`. `free` holds the resources that the entries ahead of it have not
 // reserved. If these are not enough, freezes another run to make room, or else subtracts the entry's demand
 // from `free` so that later entries cannot take it.
@@ -507,6 +516,8 @@ static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry,
         if (victim.entry && fits(&freed, entry, SHARED))
             return freeze(queue, &victim, now_ms, ret_entry);
     }
+    if (is_new && !may_reserve(queue, entry->lane))
+        return QUEUE_NONE;
     // Reserve a slot and cpu only if the entry's other resources are available. A frozen run may hold these
     // and needs a slot to finish, so reserving the slot could deadlock the two.
     reserve(free, entry, SHARED, has_held);
@@ -580,14 +591,21 @@ static struct queue_entry *find_backfill(const struct queue *queue)
 {
     struct queue_amounts free = queue->free, for_limited = queue->free;
     struct queue_entry *entry = NULL, *first = NULL;
-    const bool has_limited_run = free.of[QUEUE_LIMITED_SLOTS] < queue->capacity.of[QUEUE_LIMITED_SLOTS];
+    struct queue_amounts attainable = queue->capacity;
+    bool may_one_pass = free.of[QUEUE_LIMITED_SLOTS] < queue->capacity.of[QUEUE_LIMITED_SLOTS];
+    for (size_t i = 0; i < queue->running_count; i++) {
+        if (queue->running[i]->lane->quota.is_limited)
+            reserve(&attainable, queue->running[i], SHARED, 1);
+        else
+            may_one_pass &= !queue->running[i]->has_passed;
+    }
     for (int passed = 0;
          passed < QUEUE_PASS_COUNT_MAX && (entry = find_after(queue, entry, UNLIMITED_HEADS, &free));
          passed++) {
         if (may_pass(&free, entry))
             return entry;
         const bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(&free, entry, HELD);
-        reserve(&free, entry, SHARED, has_held && !has_limited_run);
+        reserve(&free, entry, SHARED, has_held && !may_one_pass && fits(&attainable, entry, SHARED));
         reserve(&free, entry, HELD, is_new);
         reserve(&for_limited, entry, SHARED, has_held);
         reserve(&for_limited, entry, HELD, is_new);
@@ -650,9 +668,12 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
         return freeze(queue, &(struct victim){.entry = extra}, now_ms, ret_entry);
     queue->next_move_ms = extra ? extra->extra_end_ms : UINT64_MAX;
     const enum queue_move made = move_in_order(queue, now_ms, ret_entry);
+    for (size_t i = 0; i < queue->lane_count; i++)
+        queue->lanes[i]->quota_wanted = 0;
     struct queue_entry *backfill =
         made == QUEUE_NONE && queue->free.of[QUEUE_SLOTS] > 0 ? find_backfill(queue) : NULL;
     if (backfill) {
+        backfill->has_passed = true;
         struct queue_amounts free = queue->free;
         return try_entry(queue, backfill, now_ms, &free, ret_entry);
     }

@@ -12,7 +12,8 @@
 // - Runs of keys with limits together hold all slots but one, and each key at most its quota. Frozen runs
 //   count towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
 // - Such a key cannot keep slots idle. Its reservations bind no key without limits, and no other key below an
-//   equal share of the slots. While it runs, keys without limits also pass their own reservations.
+//   equal share of the slots. It reserves no more than its quota. While it runs, keys without limits pass
+//   their own reservations: one run at a time, or freely if the demand cannot fit beside it.
 // - A webhook with a started run does not take the last free slot.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
@@ -56,8 +57,9 @@ struct queue_amounts {
 struct queue_lane {
     struct queue_amounts demand;
     struct queue_quota quota;
-    int64_t quota_used; // slots that the running and frozen runs of the quota's key hold, in all lanes
-    int kind_end;       // the runs need no resource whose index is kind_end or higher
+    int64_t quota_used;   // slots that the running and frozen runs of the quota's key hold, in all lanes
+    int64_t quota_wanted; // by the waiting entries of that key that the present search has passed
+    int kind_end;         // the runs need no resource whose index is kind_end or higher
     double share;
     struct tree waiting, frozen; // owned: struct queue_entry, by key
     int started_count;           // entries that are running or frozen

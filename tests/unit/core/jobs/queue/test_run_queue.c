@@ -122,9 +122,8 @@ static void nor_does_a_run_that_waits_for_such_a_key(void **state)
     (void)ADD("", 2, LONG, KEY(2, 0));
     assert_move(2, QUEUE_NONE, NULL);
     assert_move(3, QUEUE_START, ADD("", 3, LONG));
-    queue_remove(&queue, holder);
     (void)ADD("", 4, LONG);
-    assert_move(4, QUEUE_NONE, NULL); // now the reservation holds
+    assert_move(4, QUEUE_NONE, NULL); // or the large demand could starve
 }
 
 static void a_webhook_leaves_the_last_free_slot_and_starves_no_key(void **state)
@@ -142,6 +141,16 @@ static void a_webhook_leaves_the_last_free_slot_and_starves_no_key(void **state)
     (void)ADD("slots=3", 3, LONG, KEY(1, 0));
     (void)ADD("", 4, LONG, .quota.webhook = 1);
     assert_move(4, QUEUE_NONE, NULL);
+}
+
+static void a_key_reserves_no_more_than_its_quota(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8 cpu=8", "fifo");
+    assert_move(0, QUEUE_START, ADD("cpu=8", 0, LONG, KEY(1, 2)));
+    for (char demand[] = "cpu=1"; demand[4] < '8'; demand[4]++)
+        (void)ADD(demand, 1, LONG, KEY(1, 2));
+    assert_move(2, QUEUE_START, ADD("slots=5", 2, LONG, KEY(2, 0)));
 }
 
 static void only_runs_needing_other_resources_may_pass(void **state)
@@ -578,6 +587,7 @@ int main(void)
         TEST(srtf_preempts_a_run_when_it_overruns),
         TEST(random_operations_never_overcommit_and_match_forecast),
         TEST(a_large_demand_does_not_starve),
+        TEST(a_key_reserves_no_more_than_its_quota),
         TEST(a_webhook_leaves_the_last_free_slot_and_starves_no_key),
         TEST(a_waiting_run_of_a_limited_key_keeps_no_slot_idle),
         TEST(nor_does_a_run_that_waits_for_such_a_key),
