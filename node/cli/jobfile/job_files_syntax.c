@@ -70,9 +70,7 @@ bool job_files_read_exclude(struct job_reading *reading, const struct job_file_n
 
 bool job_files_read_ignored(struct job_reading *reading, const struct job_file_node *node)
 {
-    const char *text = node->text ? node->text : "";
-    reading->definition->files.keeps_ignored = name_is_listed(text, "yes,true");
-    return name_is_listed(text, "yes,true,no,false") || job_reading_fail(reading, node, "expected yes or no");
+    return job_reading_flag(reading, node, &reading->definition->files.keeps_ignored);
 }
 
 bool job_files_check_attached(struct job_reading *reading, const struct job_file_node *node)
@@ -101,11 +99,10 @@ bool job_files_read_collect(struct job_reading *reading, const struct job_file_n
 
 bool job_files_read_upstream(struct job_reading *reading, const struct job_file_node *node)
 {
-    const char *text = node->text ? node->text : "";
-    reading->definition->files.takes_upstream = name_is_listed(text, "yes,true");
-    if (!reading->definition->files.takes_upstream)
-        return name_is_listed(text, "no,false") || job_reading_fail(reading, node, "expected yes or no");
-    return due_count_kind(reading->definition, DEFINITION_AFTER) ||
+    if (!job_reading_flag(reading, node, &reading->definition->files.takes_upstream))
+        return false;
+    return !reading->definition->files.takes_upstream ||
+           due_count_kind(reading->definition, DEFINITION_AFTER) ||
            job_reading_fail(reading, node, "the job has no upstream job; add `after`");
 }
 

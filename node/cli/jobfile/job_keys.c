@@ -129,16 +129,9 @@ static void print_workers(struct buffer *out, const void *record)
         buffer_add_text(out, "yes");
 }
 
-static bool read_flag(struct job_reading *reading, const struct job_file_node *node, bool *flag)
-{
-    const char *text = node->text ? node->text : "";
-    *flag = name_is_listed(text, "yes,true");
-    return name_is_listed(text, "yes,true,no,false") || job_reading_fail(reading, node, "expected yes or no");
-}
-
 static bool read_rollback(struct job_reading *reading, const struct job_file_node *node)
 {
-    return read_flag(reading, node, &reading->definition->rolls_back);
+    return job_reading_flag(reading, node, &reading->definition->rolls_back);
 }
 
 static void print_rollback(struct buffer *out, const void *record)
@@ -149,7 +142,7 @@ static void print_rollback(struct buffer *out, const void *record)
 
 static bool read_serial_chain(struct job_reading *reading, const struct job_file_node *node)
 {
-    return read_flag(reading, node, &reading->definition->is_serial_chain);
+    return job_reading_flag(reading, node, &reading->definition->is_serial_chain);
 }
 
 static void print_serial_chain(struct buffer *out, const void *record)

@@ -54,3 +54,11 @@ const char *job_reading_full_name(struct job_reading *reading, const char *name)
         job_file_extend(reading->value.arena, job->short_names, &job->short_name_count, &name, sizeof name);
     return name;
 }
+
+bool job_reading_flag(struct job_reading *reading, const struct job_file_node *node, bool *ret_flag)
+{
+    const char *text = node->text ? node->text : "";
+    *ret_flag = name_is_listed(text, "yes,true");
+    return *ret_flag || name_is_listed(text, "no,false") ||
+           job_reading_fail(reading, node, "expected yes or no");
+}

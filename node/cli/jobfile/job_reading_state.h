@@ -29,5 +29,7 @@ bool job_reading_fail(struct job_reading *reading, const struct job_file_node *n
 const char *job_reading_full_name(struct job_reading *reading, const char *name);
 // Parses a point in time. A time without an offset is interpreted in the job's time zone.
 bool job_reading_instant(struct job_reading *reading, const struct job_file_node *node, int64_t *ret_ms);
+// Parses "yes" or "no".
+bool job_reading_flag(struct job_reading *reading, const struct job_file_node *node, bool *ret_flag);
 
 #endif
