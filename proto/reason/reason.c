@@ -184,6 +184,30 @@ struct reason_text reason_string(const char *packed, const char *name)
     return text_of(find_argument(packed, bytes_of_text(name)).value);
 }
 
+bool reason_has_advice(const char *packed)
+{
+    for (const char *at = packed; at && (at = strchr(at, CLAUSE_START)); at++) {
+        const char *template = template_of(reason_code(at));
+        if (strpbrk(template, "|^@") || strstr(template, "`katydid "))
+            return true;
+    }
+    return false;
+}
+
+struct reason_command reason_command(const char *packed, const char *job)
+{
+    const char *mark = "^";
+    for (const char *at = packed; at && (at = strchr(at, CLAUSE_START)); at++) {
+        const char *found = strpbrk(template_of(reason_code(at)), "^@");
+        mark = found ? found : mark;
+    }
+    struct reason_command command = {.is_remote = *mark++ == '@'};
+    const char *variable = mark + strcspn(mark, "`{J"), *rest = variable + strcspn(variable, "` ");
+    snprintf(command.text, sizeof command.text, "%.*s%s%.*s", (int)(variable - mark), mark,
+             rest > variable ? job : "", (int)strcspn(rest, "`"), rest);
+    return command;
+}
+
 // ---- building ----
 
 // Shortens the longest text argument by up to `excess` bytes. Returns false if all of them are short.
@@ -320,11 +344,13 @@ static void render_clause(struct rendering *rendering, const char *clause)
     if (reason_code(clause) == REASON_UNKNOWN)
         buffer_add_text(&rendering->out, reason_name(clause).text);
     for (; *at && !(*at == '|' && rendering->omits_advice); at++) {
+        if (strchr("^@", *at) && !strchr(at, '`'))
+            break;
         if (*at == '[' && !find_argument(clause, read_parameter(strchr(at, '{')).name).value.size)
             at = strchr(at, ']');
         else if (*at == '{' && at[1] != '?')
             render_argument(rendering, find_argument(clause, read_parameter(at).name));
-        else if (!strchr("{[]|", *at))
+        else if (!strchr("{[]|^@", *at))
             buffer_add_u8(&rendering->out, (uint8_t)*at);
         if (*at == '{')
             at = strchr(at, '}');

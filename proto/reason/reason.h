@@ -20,6 +20,10 @@
 //
 // An argument may be used again by name alone. One that only programs need is written {?name} or
 // {?name:type}. A `|` marks the rest of a template as advice, which reason_text_brief() omits.
+//
+// The templates are the only source of advice for a code. A `^` precedes the command that is safe to paste,
+// or an `@` if it must run on the node concerned. Between backticks it is part of the sentence; otherwise it
+// ends the template and is not rendered. Its only variable is the job: JOB, or an argument that names it.
 #ifndef PROTO_REASON_REASON_H
 #define PROTO_REASON_REASON_H
 
@@ -78,6 +82,17 @@ const char *reason_find(const char *packed, enum reason_code code);
 // or "" if there is none. A nested reason is returned in encoded form.
 int64_t reason_number(const char *packed, const char *name);
 struct reason_text reason_string(const char *packed, const char *name);
+
+// Returns true if a clause has advice or names a command. The fix for any other problem of a job is an edit.
+bool reason_has_advice(const char *packed);
+
+struct reason_command {
+    char text[64 + NAME_JOB_SIZE]; // "" if there is none
+    bool is_remote;
+};
+// Returns the command of the last, and so most specific, clause that has one. It contains `job` but no
+// argument of the reason, which another node may have written.
+struct reason_command reason_command(const char *packed, const char *job);
 
 // ---- output ----
 

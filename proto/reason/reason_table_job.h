@@ -8,30 +8,31 @@
     ROW(PAUSED, PAUSED, \
         "paused[ by {user}][ until {until:time}][: {note}][ (the first of {count:number} pauses)]") \
     ROW(SELF_PAUSED, SELF_PAUSED, \
-        "paused itself after the run of {run:time} failed ({count:number} in a row)|; run `katydid resume " \
+        "paused itself after the run of {run:time} failed ({count:number} in a row)|; run `^katydid resume " \
         "{job:job}`") \
     ROW(DRAINED, DRAINED, "the node is drained") \
     ROW(UNTIL_UNDRAINED, OTHER, "starts if the drain ends by {until:time}") \
-    ROW(BLACKOUT_UNTIL, BLACKOUT, "blackout until {until:time}") \
-    ROW(BLACKOUT_UNTIL_AT_LEAST, BLACKOUT, "blackout until at least {until:time}") \
-    ROW(BLACKOUT, BLACKOUT, "blackout") \
+    ROW(BLACKOUT_UNTIL, BLACKOUT, "blackout until {until:time}^katydid next JOB") \
+    ROW(BLACKOUT_UNTIL_AT_LEAST, BLACKOUT, "blackout until at least {until:time}^katydid next JOB") \
+    ROW(BLACKOUT, BLACKOUT, "blackout^katydid next JOB") \
     ROW(BEFORE_NOT_BEFORE, OTHER, "before the job's not_before time") \
     ROW(AFTER_NOT_AFTER, OTHER, "after the job's not_after time") \
     /* Job problems */ \
     ROW(JOB_DENIED, DENIED, "denied: {cause:reason}") \
-    ROW(ZONE_LOADING, OTHER, "waiting for time zone data") \
+    ROW(ZONE_LOADING, OTHER, "waiting for time zone data^katydid members") \
     ROW(SIGNER_REVOKED, OTHER, \
-        "signer revoked; run `katydid key revoke {signer} --adopt` to take over its jobs") \
-    ROW(SIGNER_INVALID, OTHER, "the key that signed it is no longer valid") \
+        "signer revoked; if the key was stolen, the thief may have written this job, so review it before you " \
+        "run `katydid key revoke {signer} --adopt`^katydid show JOB") \
+    ROW(SIGNER_INVALID, OTHER, "the key that signed it is no longer valid^katydid key list") \
     ROW(SIGNER_EXPIRED, OTHER, \
-        "the signer's key has expired; renew it with `katydid key grant {signer} --expires TIME`") \
+        "the signer's key has expired; renew it with `katydid key grant {signer} --expires TIME`^katydid key list") \
     ROW(SIGNER_POSTDATED, OTHER, \
-        "the signer's key is dated far in the future; run `katydid key grant {signer} --expires TIME`") \
-    ROW(FEATURE_UNSUPPORTED, OTHER, "this version does not support {feature}") \
+        "the signer's key is dated far in the future; run `katydid key grant {signer} --expires TIME`^katydid key list") \
+    ROW(FEATURE_UNSUPPORTED, OTHER, "this version does not support {feature}^katydid members") \
     ROW(COUNT_WITHOUT_SCHEDULE, OTHER, \
         "`count` limits scheduled runs, so it requires a `cron` or `at` trigger, or `every` without `from: end`") \
     ROW(OWNER_TOO_OLD, OTHER, \
-        "the job needs {feature}, but {node} is too old; upgrade it, then run `katydid restart`") \
+        "the job needs {feature}, but {node} is too old; upgrade it, then run `katydid restart`^katydid members") \
     ROW(TRIGGER_INVALID, OTHER, "trigger {trigger:number}: {error}") \
     ROW(DEFINITION_INVALID, OTHER, "{error}") \
     ROW(BLACKOUTS_NOT_SEARCHED, OTHER, "this range includes blackouts, too many to list") \
@@ -42,8 +43,8 @@
         "record {record}[ of {job:job}] is quarantined and not loaded, because the network process crashed or " \
         "hung on it repeatedly|; report this bug, and replace the record or upgrade katydid") \
     ROW(ZONE_RULES_CHANGED, OTHER, "a change of the time zone data passed over this local time") \
-    ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine: install or update tzdata") \
-    ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}") \
+    ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine|: install or update tzdata") \
+    ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}^katydid members") \
     ROW(ZONE_NAME_TOO_LONG, OTHER, "the time zone's name is too long") \
     ROW(QUARANTINED, OTHER, \
         "{node} and {other} went down while the job ran: it is suspended for up to an hour|; `katydid resume` lets " \
@@ -67,7 +68,7 @@
         "the join may already have run for {key:time}, and that history is gone; `katydid run` starts it") \
     ROW(RATE_WAITING, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
-        "runs wait or expire (--rate)") \
+        "runs wait or expire (--rate)^katydid runs JOB") \
     ROW(SEE_RUNS, OTHER, "|`katydid runs {job:job}`") \
     ROW(WEBHOOK_LISTENING, OTHER, "accepts webhook requests on port {port:number}{?version:number}") \
     ROW(WEBHOOK_NO_LISTENER, OTHER, \
@@ -80,24 +81,24 @@
         "the policy of gateway {node} denies the webhook's port; change it, or use `katydid hook set {job:job}` " \
         "with another --gateway or --listen") \
     ROW(WEBHOOK_REFUSED, OTHER, \
-        "webhook requests refused by {node}: {count:number} (HTTP {status:number}: {cause})") \
+        "webhook requests refused by {node}: {count:number} (HTTP {status:number}: {cause})^katydid show JOB") \
     ROW(DELIVERIES_ORPHANED, OTHER, \
         "{job} lost its webhook or stream here while requests or lines were waiting: {count:number}") \
     ROW(DELIVERIES_IN_DOUBT, OTHER, \
         "webhook requests wait for {node}, which may have run them; they run when it answers, or " \
-        "after 3 minutes") \
+        "after 3 minutes^katydid members") \
     ROW(DELIVERIES_CUT_OFF, OTHER, \
         "webhook requests wait, because neither their gateway {node} nor a majority of the peers is " \
-        "reachable; check the network, or expel peers that are gone for good") \
+        "reachable; check the network, or expel peers that are gone for good^katydid members") \
     ROW(DELIVERIES_OWNER_TOO_OLD, OTHER, \
-        "webhook requests wait, because the job's owner {node} has version 1.0; upgrade or drain it") \
+        "webhook requests wait, because the job's owner {node} has version 1.0; upgrade or drain it^katydid members") \
     ROW(WEBHOOK_FILTERED, OTHER, "webhook requests that did not match the filter on {node}: {count:number}") \
-    ROW(WEBHOOK_NO_SECRET, OTHER, "gateway {node} cannot verify signatures, and refuses all requests: {cause:reason}") \
+    ROW(WEBHOOK_NO_SECRET, OTHER, "gateway {node} cannot verify signatures, and refuses all requests: {cause:reason}^katydid secret list") \
     ROW(WEBHOOK_SECRET_TOO_LONG, OTHER, "the secret exceeds {limit:number} bytes") \
     ROW(WEBHOOK_SECRET_WITHHELD, OTHER, "the runner's records do not give this node the webhook's secret") \
     ROW(EVENTS_QUEUED, OTHER, \
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
-        "expire (--rate)") \
+        "expire (--rate)^katydid runs JOB") \
     ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
     ROW(RATE_EXPIRED, OTHER, "expired while waiting for the limit of {limit:number} runs an hour (--rate)") \
     ROW(TRIGGERS_EDITED, OTHER, "was still waiting to start when the job's triggers were changed") \
@@ -145,24 +146,24 @@
     ROW(HEALTH_REPORTS_DROPPED, OTHER, \
         "more than {limit:number} health reports have arrived, so some jobs cause no alert; " \
         "fix or pause the failing jobs that `katydid jobs` lists") \
-    ROW(OVERDUE, OTHER, "overdue since {since:time}: {cause:reason}") \
+    ROW(OVERDUE, OTHER, "overdue since {since:time}: {cause:reason}^katydid queue") \
     ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \
     ROW(OVERDUE_CONDITIONS, OTHER, "a run is waiting for its conditions") \
     ROW(OVERDUE_FILES, OTHER, "a run is waiting for its files") \
     ROW(OVERDUE_PAYLOAD, OTHER, "a run is waiting for the event's data from another node") \
     ROW(OVERDUE_PREVIOUS_RUN, OTHER, "a run is waiting for the previous one to end") \
-    ROW(OVERDUE_JOIN, OTHER, "it is waiting for {upstream:job}") \
+    ROW(OVERDUE_JOIN, OTHER, "it is waiting for {upstream:job}^katydid why JOB") \
     ROW(OVERDUE_FROZEN, OTHER, "a run is frozen") \
     ROW(OVERDUE_RUNNING, OTHER, "a run has not ended") \
     ROW(OVERDUE_UNFINISHED, OTHER, "a run has no result") \
     ROW(OVERDUE_TASK_ABSENT, OTHER, "a run waits for {node}, which has not started its task") \
     ROW(OVERDUE_NODE_OFFLINE, OTHER, "it has not run on {node}, which is offline") \
-    ROW(OVERDUE_UNCLAIMED, OTHER, "no node has started or skipped the run") \
-    ROW(OVERDUE_SKIPPED, OTHER, "skipped[: {cause:reason}]") \
+    ROW(OVERDUE_UNCLAIMED, OTHER, "no node has started or skipped the run^katydid why JOB") \
+    ROW(OVERDUE_SKIPPED, OTHER, "skipped[: {cause:reason}]^katydid why JOB") \
     /* Occurrences that may have run on another node */ \
     ROW(EARLIER_RUNS_UNKNOWN, OTHER, \
-        "earlier runs stay open until the nodes that may have run them answer[, such as {node}]") \
+        "earlier runs stay open until the nodes that may have run them answer[, such as {node}]^katydid runs JOB") \
     ROW(OPEN_LIST_FULL, OTHER, "too many are open to list them all, so some may get no record") \
     ROW(MAY_HAVE_RUN, OTHER, "may have run on a node that has not answered[, such as {node}]") \
     ROW(OUTCOME_DAMAGED, OTHER, "unknown whether it ran: damaged storage may have lost its record") \
@@ -170,7 +171,7 @@
         "unknown whether it ran: the nodes that could know did not come back[, such as {node}]") \
     /* Why no node is eligible */ \
     ROW(NO_ELIGIBLE_NODE, NO_NODE, "no eligible node[: {causes:reason}]") \
-    ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}; install or update tzdata") \
+    ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}|; install or update tzdata") \
     ROW(NO_PEER_ONLINE, OTHER, \
         "no peer is online, so workers run only their pinned and `--spread all` jobs and no alert is sent|; " \
         "start a peer, or promote a node with `katydid role NODE peer`. If the peers were replaced, " \
@@ -183,12 +184,12 @@
     ROW(NODE_AVOIDED, OTHER, "{node} is avoided because runs failed there ({count:number} in a row)") \
     ROW(NODE_OTHER_USER, OTHER, "{node} is avoided because its agent cannot run commands as {user}") \
     ROW(NODE_OUT_OF_SCOPE, OTHER, "{node} is outside the signer's scope") \
-    ROW(NODE_OFFLINE, OTHER, "{node} is offline") \
-    ROW(NODE_DRAINED, OTHER, "{node} is drained") \
-    ROW(NODE_DISK_FULL, OTHER, "{node} has a full disk") \
-    ROW(NODE_NOT_SEEN, OTHER, "{node} has not been seen yet") \
-    ROW(NODE_LACKS_ZONE, OTHER, "{node} does not know the time zone") \
-    ROW(NODE_UNAVAILABLE, OTHER, "{node} is not accepting work") \
+    ROW(NODE_OFFLINE, OTHER, "{node} is offline^katydid members") \
+    ROW(NODE_DRAINED, OTHER, "{node} is drained^katydid members") \
+    ROW(NODE_DISK_FULL, OTHER, "{node} has a full disk^katydid members") \
+    ROW(NODE_NOT_SEEN, OTHER, "{node} has not been seen yet^katydid members") \
+    ROW(NODE_LACKS_ZONE, OTHER, "{node} does not know the time zone^katydid members") \
+    ROW(NODE_UNAVAILABLE, OTHER, "{node} is not accepting work^katydid members") \
     ROW(NODE_STALLED, OTHER, "{node} is stalled: {cause:reason}") \
     ROW(NODE_UNREACHABLE, OTHER, "{node} is unreachable from {from}|; run `katydid doctor` on both") \
     ROW(GROUP_BLOCKED, OTHER, \
@@ -196,13 +197,13 @@
     ROW(RESULTS_BLOCKED, OTHER, "its results may not reach job {job:job}: {cause:reason}") \
     ROW(ALERTS_BLOCKED, OTHER, "its alerts are not sent: {cause:reason}") \
     ROW(NODE_NOT_ALLOWED, OTHER, "{node} may not run the job") \
-    ROW(NODE_CLOCK_UNTRUSTED, OTHER, "the clock on {node} is not trusted") \
+    ROW(NODE_CLOCK_UNTRUSTED, OTHER, "the clock on {node} is not trusted^katydid members") \
     ROW(NODE_CLOCK_ERROR_UNKNOWN, OTHER, \
-        "the clock error of {node} is unknown, and the job allows at most {limit:duration}") \
+        "the clock error of {node} is unknown, and the job allows at most {limit:duration}^katydid members") \
     ROW(NODE_CLOCK_FAR_OFF, OTHER, \
-        "the clock on {node} may be off by more than a minute; the job allows {limit:duration}") \
+        "the clock on {node} may be off by more than a minute; the job allows {limit:duration}^katydid members") \
     ROW(NODE_CLOCK_IMPRECISE, OTHER, \
-        "the clock on {node} may be off by {error:duration}; the job allows {limit:duration}") \
+        "the clock on {node} may be off by {error:duration}; the job allows {limit:duration}^katydid members") \
     ROW(MORE_NODES, OTHER, "and {count:number} more") \
     ROW(DID_YOU_MEAN, OTHER, "did you mean {guess}?") \
     ROW(NO_NODE_LEFT, NO_NODE, "no eligible node is left for the run") \
@@ -216,7 +217,7 @@
     ROW(WAITS_FOR_GATEWAY, OTHER, "its gateway, or a majority of the peers") \
     ROW(WAITS_FOR_FILES, OTHER, "its files[ ({percent:number}% received)]") \
     ROW(WAITS_FOR_REPAIR, OTHER, "a repair on {node}|: {cause:reason}") \
-    ROW(RUNS_HELD, OTHER, "runs wait for {awaited:reason}") \
+    ROW(RUNS_HELD, OTHER, "runs wait for {awaited:reason}^katydid why JOB") \
     ROW(WAITS_FOR_PAYLOAD, OTHER, "the event's data from another node") \
     ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause or drain") \
     ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \

@@ -153,28 +153,28 @@
         "no peer is online to restore them[; lost jobs: {jobs}]") \
     ROW(FINDING_UPGRADE_UNDONE, OTHER, \
         "this node undid an upgrade at {at:time}: all jobs were kept, but runs, output, events and " \
-        "one-off work from its trial may be missing, and no peer is online to restore them") \
+        "one-off work from its trial may be missing, and no peer is online to restore them^katydid status") \
     ROW(FINDING_FILES_NO_SPACE, OTHER, \
-        "{node} has no space for files[ of job {job}]; free disk space there, or raise `agent --files-size`") \
+        "{node} has no space for files[ of job {job}]; free disk space there, or raise `agent --files-size`@katydid status") \
     ROW(FINDING_FILES_UNAVAILABLE, OTHER, \
         "{node} cannot fetch files[ of job {job}]: no online node has them all; start the offline nodes, " \
-        "or attach or collect the files again") \
+        "or attach or collect the files again@katydid status") \
     ROW(FINDING_FILES_DROPPED, OTHER, \
         "{node} has deleted the oldest collected files[ of job {job}] for lack of space; keep fewer runs, " \
-        "free disk space there, or raise `agent --files-size`") \
+        "free disk space there, or raise `agent --files-size`@katydid status") \
     ROW(FINDING_FILES_DAMAGED, OTHER, \
         "{node} has read a damaged copy of files or payloads[ of job {job}][ from {holder}]; a disk may be " \
-        "failing") \
+        "failing@katydid status") \
     ROW(LOG_STORAGE_REPAIRED, OTHER, "damaged storage was repaired at {at:time}; the disk may be failing") \
     ROW(FINDING_RUNNER_FAILED, OTHER, \
         "no job can start on this node because the runner cannot write its journal; check the disk of the " \
         "node's directory, then restart the agent") \
     ROW(FINDING_CLOCK_WENT_BACK, OTHER, \
         "the clock went back: due times up to {until:time} have already run, so calendar jobs wait until " \
-        "then; interval jobs continue|; set the clock if it is wrong") \
+        "then; interval jobs continue|; set the clock if it is wrong^katydid clock") \
     ROW(FINDING_CLOCK_UNTRUSTED, OTHER, \
-        "the clock is not trusted: {cause:reason}; set it, or run `katydid clock trust`") \
-    ROW(FINDING_UNCONFINED, OTHER, "the network process is not confined: {cause}") \
+        "the clock is not trusted: {cause:reason}; set it, or run `katydid clock trust`^katydid clock") \
+    ROW(FINDING_UNCONFINED, OTHER, "the network process is not confined: {cause}^katydid status --node") \
     ROW(FINDING_NOT_LISTENING, OTHER, \
         "cannot listen on {address}: {cause}; the agent keeps trying, or choose another address with " \
         "--{option}") \
@@ -187,30 +187,30 @@
     ROW(FINDING_NO_HTTP_TOKEN, OTHER, "cannot serve HTTP: DIR/net/{file}: {cause}") \
     ROW(FINDING_ISOLATED, OTHER, \
         "no other node is reachable: check the network; if the other nodes have new addresses, run " \
-        "`katydid rejoin ADDRESS` with one of them") \
+        "`katydid rejoin ADDRESS` with one of them^ip address") \
     ROW(FINDING_NODE_OFFLINE, OTHER, \
         "node {node} has been offline for {silent:duration}; to find out why, run `katydid doctor`") \
     ROW(FINDING_NODE_LONG_OFFLINE, OTHER, \
         "node {node} has been offline for {silent:duration}; if it is gone for good, run `katydid expel " \
         "{node}`") \
     ROW(FINDING_NO_ANSWER, OTHER, \
-        "node {node} did not answer, so this report may be incomplete|; run `katydid status` there") \
+        "node {node} did not answer, so this report may be incomplete|; run `@katydid status` there") \
     ROW(FINDING_JOBS_UNKNOWN, OTHER, \
         "node {node} did not answer, so the state of its jobs is unknown: {jobs}[ and {more:number} " \
-        "more]|; run `katydid status` there") \
+        "more]|; run `@katydid status` there") \
     ROW(FINDING_NODE_DISK_FULL, OTHER, \
-        "node {node} is degraded: its disk is full|; run `katydid status` there") \
+        "node {node} is degraded: its disk is full|; run `@katydid status` there") \
     ROW(FINDING_NODE_DISK_FAILED, OTHER, \
-        "node {node} is degraded: its disk writes are failing|; run `katydid status` there") \
+        "node {node} is degraded: its disk writes are failing|; run `@katydid status` there") \
     ROW(FINDING_NODE_RUNNER_FAILED, OTHER, \
-        "node {node} is degraded: its runner cannot write its journal|; run `katydid status` there") \
+        "node {node} is degraded: its runner cannot write its journal|; run `@katydid status` there") \
     ROW(FINDING_NODE_POLICY_INVALID, OTHER, \
-        "node {node} starts no job, because its policy file is missing or invalid|; run `katydid status` there") \
+        "node {node} starts no job, because its policy file is missing or invalid|; run `@katydid status` there") \
     ROW(FINDING_NODE_CLOCK_UNTRUSTED, OTHER, \
         "node {node} is degraded: its clock is not trusted|; run `katydid status` there") \
     ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \
         "node {node} does not answer takeover requests, so some runs may be duplicated; run " \
-        "`katydid doctor` there") \
+        "`@katydid doctor` there") \
     ROW(FINDING_RECORDS_IGNORED, OTHER, \
         "node {node} reported runs of job {job:job} that it may not execute, so its records are ignored; if " \
         "the node may be compromised, run `katydid expel {node}`") \
@@ -262,34 +262,34 @@
     ROW(FINDING_ZONE_UNKNOWN, OTHER, "{cause:reason}") \
     ROW(FINDING_KEY_EXPIRING, OTHER, \
         "the key of operator {operator} expires in {left:duration}, which stops the jobs it signed " \
-        "({jobs:number}); renew it with `katydid key grant {operator} --expires TIME`") \
+        "({jobs:number}); renew it with `katydid key grant {operator} --expires TIME`^katydid key list") \
     ROW(FINDING_KEY_EXPIRED, OTHER, \
         "the key of operator {operator} has expired: run `katydid key revoke {operator} --adopt` to " \
-        "prevent backdated records, or renew it with `katydid key grant`") \
+        "prevent backdated records, or renew it with `katydid key grant`^katydid key list") \
     ROW(FINDING_KEY_POSTDATED, OTHER, \
         "the key of operator {operator} is not valid: it was granted while a clock was far ahead; grant " \
-        "it again with `katydid key grant {operator} --expires TIME`") \
+        "it again with `katydid key grant {operator} --expires TIME`^katydid key list") \
     ROW(FINDING_VOTERS_AT_RISK, OTHER, \
         "only {available:number} of {count:number} voters can vote (missing: {missing}), so one more failure " \
-        "blocks all at-most-once jobs|; see `katydid voters`") \
+        "blocks all at-most-once jobs|; see `^katydid voters`") \
     ROW(FINDING_VOTERS_NO_MAJORITY, OTHER, \
         "at-most-once jobs are blocked: {available:number} of {count:number} voters can vote (missing: " \
-        "{missing}), which is no majority|; see `katydid voters`") \
+        "{missing}), which is no majority|; see `^katydid voters`") \
     ROW(FINDING_VOTERS_PENDING, OTHER, \
         "at-most-once jobs are blocked until a majority of the previous voters confirms the new voter list" \
-        "[; waiting for {missing}]|; see `katydid voters`") \
+        "[; waiting for {missing}]|; see `^katydid voters`") \
     ROW(FINDING_VOTER_REMOVED, OTHER, \
         "voter {node} is no longer a peer of the fleet, and no other node inherits its vote|; choose the voters " \
-        "again with `katydid voters set`") \
+        "again with `katydid voters set`^katydid voters") \
     ROW(FINDING_AUTHORITY_FORK, OTHER, \
         "the root key signed two different authority log entries with the same number; find out who has a " \
-        "copy of it|; see `katydid key log`") \
+        "copy of it|; see `^katydid key log`") \
     ROW(FINDING_AUTHORITY_VOID, OTHER, \
         "a root key was used behind the back of its replacement; void entries of the authority log: " \
-        "{count:number}|; see `katydid key log`") \
+        "{count:number}|; see `^katydid key log`") \
     ROW(FINDING_AUTHORITY_RIVAL, OTHER, \
         "a replaced key has named other root keys, and the nodes that it reached first obey those|; compare " \
-        "`katydid key log` on each node, and expel those that differ") \
+        "`^katydid key log` on each node, and expel those that differ") \
     ROW(FINDING_AUDIT_FILLING, OTHER, \
         "key {key} has used three quarters of its space in the history of changes, and is refused once that is " \
         "full|; replace the key, or raise `agent --store-size` on each peer") \
@@ -305,17 +305,17 @@
     ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
     ROW(FINDING_REQUESTS_DROPPED, OTHER, \
         "job {job:job} has dropped accepted requests (at least {count:number}, the last at {last:time})|; see " \
-        "`katydid runs {job} --failed`, then `katydid retry RUN`, or dismiss them with `katydid cancel {job} " \
+        "`^katydid runs {job} --failed`, then `katydid retry RUN`, or dismiss them with `katydid cancel {job} " \
         "--dropped`") \
-    ROW(FINDING_WORK_BLOCKED, OTHER, "{name:job} cannot go on: {problem:reason}|; `katydid cancel {name}` gives it up") \
+    ROW(FINDING_WORK_BLOCKED, OTHER, "{name:job} cannot go on: {problem:reason}|; `katydid cancel {name}` gives it up^katydid queue") \
     ROW(FINDING_BATCH_FAILED, OTHER, \
         "batch {name:job} has tasks that failed or did not run|; repeat them with `katydid retry {name} " \
-        "--failed`, or give the batch up with `katydid cancel {name}`") \
+        "--failed`, or give the batch up with `katydid cancel {name}`^katydid batches JOB --failed") \
     ROW(FINDING_EXEC_FAILED, OTHER, \
-        "command or upgrade {name:job} has failed on some nodes|; dismiss it with `katydid cancel {name}`") \
+        "command or upgrade {name:job} has failed on some nodes|; dismiss it with `katydid cancel {name}`^katydid runs JOB") \
     ROW(FINDING_EXEC_STOPPED, OTHER, \
         "rolling command or upgrade {name:job} has stopped|; continue with `katydid resume {name}`, or give it " \
-        "up with `katydid cancel {name}`") \
+        "up with `katydid cancel {name}`^katydid runs JOB") \
     ROW(FINDING_NODE_AVOIDED, OTHER, \
         "job {job:job} works on other nodes, but {nodes:reason}; see `katydid runs {job:job}`") \
     ROW(FINDING_NODE_AVOIDED_BY_BATCH, OTHER, \

@@ -17,11 +17,11 @@
     ROW(FEATURE_MISSING, OTHER, "needs {feature}") \
     ROW(TRIGGER_UNSUPPORTED, OTHER, "uses a trigger type that this version does not support") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
-    ROW(SECRET_UNKNOWN, OBSTACLE, "there is no secret {secret}; store it with `katydid secret set {name}`") \
+    ROW(SECRET_UNKNOWN, OBSTACLE, "there is no secret {secret}; store it with `katydid secret set {name}`^katydid secret list") \
     ROW(SECRET_NOT_SEALED, OBSTACLE, \
-        "secret {secret} is not sealed to {node}; run `katydid secret sync`, or `katydid secret set` to select other nodes") \
+        "secret {secret} is not sealed to {node}; run `katydid secret sync`, or `katydid secret set` to select other nodes^katydid secret list") \
     ROW(SECRET_SIGNER_DENIED, OBSTACLE, \
-        "the key that set secret {secret} is no longer authorized; set a new value with `katydid secret set {name}`") \
+        "the key that set secret {secret} is no longer authorized; set a new value with `katydid secret set {name}`^katydid secret list") \
     ROW(SECRET_UNREADABLE, OBSTACLE, \
         "cannot decrypt secret {secret} with this node's runner/key; restore that file, or run `katydid secret set {name}`") \
     ROW(SECRET_OVERRIDDEN, OTHER, "{variable} holds a secret, so --env cannot set it; run the job without it") \
@@ -89,10 +89,10 @@
         "let another job emit an event instead") \
     ROW(RUN_WITHOUT_DATE, OTHER, \
         "at-most-once needs a run that goes back to a due time, an event or a manual run, and this one does not") \
-    ROW(NO_VOTERS, OTHER, "the job is at-most-once, but the fleet has no voters|; run `katydid voters set`") \
+    ROW(NO_VOTERS, OTHER, "the job is at-most-once, but the fleet has no voters|; run `katydid voters set`^katydid voters") \
     ROW(NO_MAJORITY, OTHER, \
         "no majority: {count:number} of the {needed:number} votes needed[; no answer from {missing}]" \
-        "[; {abstaining} cannot vote on this run yet]{?attempt:number}|; see `katydid voters`") \
+        "[; {abstaining} cannot vote on this run yet]{?attempt:number}|; see `^katydid voters`") \
     ROW(VOTES_TOO_OLD, OTHER, \
         "{voters} cannot tell whether the run has started: it is older than the voter list or than their oldest " \
         "vote|; check, then use `katydid retry`") \
@@ -370,14 +370,14 @@
     ROW(SERVICE_ROLLED_BACK, OTHER, "stopped to go back to the last good version") \
     ROW(RELEASE_REJECTED, OTHER, \
         "version {version:number} was rejected, because it failed on {node}[: {cause:reason}]" \
-        "|; see `katydid show {job:job}`, then edit or revert the job") \
+        "|; see `^katydid show {job:job}`, then edit or revert the job") \
     ROW(RELEASE_HALTED, OTHER, \
         "the rollout of version {version:number} has stopped, because it fails on {node}[: {cause:reason}]" \
-        "|; see `katydid show {job:job}`, then fix the job or its secrets") \
+        "|; see `^katydid show {job:job}`, then fix the job or its secrets") \
     ROW(RELEASE_FAILED, OTHER, \
-        "version {version:number} failed on {node}[: {cause:reason}]|; see `katydid show {job:job}`") \
+        "version {version:number} failed on {node}[: {cause:reason}]|; see `^katydid show {job:job}`") \
     ROW(RELEASE_BLOCKED, OTHER, \
-        "version {version:number} cannot start on {node}[: {cause:reason}]|; see `katydid show {job:job}`") \
+        "version {version:number} cannot start on {node}[: {cause:reason}]|; see `^katydid show {job:job}`") \
     ROW(RELEASE_NO_MAJORITY, OTHER, \
         "the rollout of version {version:number} waits, because half of the peers have gone offline during it" \
         "|; bring them back, or edit the job to go on without them") \
@@ -394,7 +394,7 @@
         "{count:number} runs overlap, on {node} and {other}, because a node was cut off|; see `katydid runs {job:job}`, " \
         "and stop one with `katydid cancel`") \
     ROW(SERVICE_CRASH_LOOP, OTHER, \
-        "crash loop: the command keeps ending within {stable:duration} of its start|; see `katydid logs {job:job}`") \
+        "crash loop: the command keeps ending within {stable:duration} of its start|; see `^katydid logs {job:job}`") \
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
     ROW(HANDED_BACK, OTHER, "handed back, because its node has stepped aside") \
     ROW(STEPPED_ASIDE, OTHER, "stepped aside: {cause:reason}") \

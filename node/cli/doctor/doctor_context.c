@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/local_time.h"
 #include "node/os/clock.h"
 
@@ -49,6 +50,16 @@ struct reason_text doctor_text(const struct doctor_context *doctor, const char *
     return local_time_reason(doctor->zone.zone, reason, doctor->now_ms);
 }
 
+struct reason_text doctor_problem_text(const struct doctor_context *doctor, const char *reason,
+                                       const char *job)
+{
+    const struct reason_command command = reason_command(reason, job);
+    const struct reason_text full = doctor_text(doctor, reason);
+    if (command.is_remote || arena_text_ends_with(full.text, print_format("`%s`", command.text).text))
+        return local_time_reason_brief(doctor->zone.zone, reason, doctor->now_ms);
+    return full;
+}
+
 struct print_text doctor_time(const struct doctor_context *doctor, int64_t at_ms)
 {
     return local_time_short(doctor->zone.zone, at_ms / 1000 * 1000, doctor->now_ms);
@@ -80,7 +91,6 @@ static void check_answer(struct doctor_context *doctor)
         return;
     report_add(&doctor->report, &(struct report_finding){.kind = "agent", .needs_action = true},
                "the agent could not answer a query, so this report may miss problems: %s", end->text);
-    report_command(&doctor->report, "katydid status");
 }
 
 bool doctor_next(struct doctor_context *doctor, enum control_reply_kind kind, struct control_reply *ret_reply)

@@ -58,6 +58,9 @@ void doctor_add_unreachable(struct doctor_context *doctor);
 const char *doctor_copy(struct doctor_context *doctor, const char *text);
 // Converts an encoded reason code (proto/reason/reason.h) to English text, with times in the local zone.
 struct reason_text doctor_text(const struct doctor_context *doctor, const char *reason);
+// Like doctor_text(), but without advice that would only repeat the suggested command.
+struct reason_text doctor_problem_text(const struct doctor_context *doctor, const char *reason,
+                                       const char *job);
 // Formats a local time, like "Sun 02:30".
 struct print_text doctor_time(const struct doctor_context *doctor, int64_t at_ms);
 

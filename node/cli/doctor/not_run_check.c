@@ -2,7 +2,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/cli/doctor/host_check.h"
-#include "node/cli/output/local_time.h"
 #include "proto/reason/reason.h"
 
 // ---- what blocks the job now ----
@@ -35,50 +34,14 @@ static const char *effect_of(const char *problem, bool is_plural)
     return is_rate_limited(problem) ? "hit a rate limit" : "will not run";
 }
 
-static bool has_any(const char *problem, const enum reason_code *codes, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (reason_find(problem, codes[i]))
-            return true;
-    return false;
-}
-
-// Suggests a command that helps with the job's problem, such as `katydid key list` for a key or `katydid
-// members` for a node. A problem that matches no case is assumed to be in the job's definition.
 static void advise_problem(struct doctor_context *doctor, const struct job_facts *facts)
 {
-    static const enum reason_code KEY_REASONS[] = {REASON_SIGNER_INVALID, REASON_SIGNER_REVOKED,
-                                                   REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED};
-    static const enum reason_code NODE_REASONS[] = {
-        REASON_NODE_OFFLINE,         REASON_NODE_DRAINED,
-        REASON_NODE_DISK_FULL,       REASON_NODE_UNAVAILABLE,
-        REASON_NODE_NOT_SEEN,        REASON_NODE_LACKS_ZONE,
-        REASON_NODE_CLOCK_UNTRUSTED, REASON_NODE_CLOCK_ERROR_UNKNOWN,
-        REASON_NODE_CLOCK_FAR_OFF,   REASON_NODE_CLOCK_IMPRECISE,
-        REASON_FEATURE_UNSUPPORTED,  REASON_ZONE_LOADING,
-        REASON_ZONE_INVALID,         REASON_OWNER_TOO_OLD};
     const char *problem = facts->problem;
-    if (reason_code(problem) == REASON_SELF_PAUSED)
-        report_command(&doctor->report, "katydid resume %s", facts->name);
-    else if (reason_find(problem, REASON_NO_MAJORITY) || reason_find(problem, REASON_NO_VOTERS))
-        report_command(&doctor->report, "katydid voters");
-    else if (reason_find(problem, REASON_OVERDUE_SKIPPED) || reason_find(problem, REASON_OVERDUE_UNCLAIMED) ||
-             reason_find(problem, REASON_OVERDUE_JOIN))
-        report_command(&doctor->report, "katydid why %s", facts->name);
-    else if (reason_code(problem) == REASON_OVERDUE)
-        report_command(&doctor->report, "katydid queue");
-    else if (reason_class(problem) == REASON_CLASS_BLACKOUT)
-        report_command(&doctor->report, "katydid next %s", facts->name);
-    else if (is_rate_limited(problem) || reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
-        report_command(&doctor->report, "katydid runs %s", facts->name);
-    else if (reason_find(problem, REASON_ZONE_UNKNOWN) || reason_find(problem, REASON_NO_NODE_KNOWS_ZONE))
+    if (reason_find(problem, REASON_ZONE_UNKNOWN) || reason_find(problem, REASON_NO_NODE_KNOWS_ZONE))
         host_check_advise_zones(doctor);
-    else if (has_any(problem, KEY_REASONS, COUNT_OF(KEY_REASONS)))
-        report_command(&doctor->report, "katydid key list");
-    else if (has_any(problem, NODE_REASONS, COUNT_OF(NODE_REASONS)))
-        report_command(&doctor->report, "katydid members");
-    else
-        report_command(&doctor->report, "katydid edit %s", facts->name);
+    else if (!report_advice(&doctor->report, problem, facts->name))
+        report_command(&doctor->report, "katydid %s %s", reason_has_advice(problem) ? "why" : "edit",
+                       facts->name);
 }
 
 // Describes the first active pause, like " by ann since Sun 02:30: the disk is being replaced".
@@ -126,7 +89,7 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
                        ? print_format(" and %s", print_count(facts->alike_count, "more job").text).text
                        : "",
                    effect_of(facts->problem, facts->alike_count > 0),
-                   local_time_reason_brief(doctor->zone.zone, facts->problem, doctor->now_ms).text);
+                   doctor_problem_text(doctor, facts->problem, facts->name).text);
         advise_problem(doctor, facts);
     } else if (facts->health == HEALTH_ASLEEP) {
         report_add(&doctor->report, &finding, "%s waits for its node, which is allowed to sleep",

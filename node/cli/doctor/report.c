@@ -9,6 +9,7 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "proto/base/text.h"
+#include "proto/reason/reason.h"
 
 enum {
     WIDTH = 80, // lines are wrapped at this width even in a pipe, because reports get pasted into mail
@@ -37,19 +38,28 @@ void report_add(struct report *report, const struct report_finding *finding, con
                               .on = copy(report, finding->on),
                               .quote = copy(report, finding->quote),
                               .text = copy(report, text)};
+    report_command(report, "katydid status");
 }
 
 void report_command(struct report *report, const char *format, ...)
 {
     char command[TEXT_SIZE];
     FORMAT_TEXT(command, format);
-    assert(report->count && !report->entries[report->count - 1].command);
+    assert(report->count);
     struct report_entry *entry = &report->entries[report->count - 1];
     if (report->directory && !entry->on[0] && text_starts_with(command, "katydid "))
         entry->command = arena_text_format(&report->arena, "%s --dir %s", command,
                                            arena_text_quote(&report->arena, report->directory));
     else
         entry->command = copy(report, command);
+}
+
+bool report_advice(struct report *report, const char *reason, const char *job)
+{
+    const struct reason_command command = reason_command(reason, name_short_job(job));
+    if (command.text[0])
+        report_command(report, "%s", command.text);
+    return command.text[0];
 }
 
 static void add_once(struct report *report, struct report_texts *texts, const char *text)

@@ -33,11 +33,13 @@ struct report {
     struct report_texts passed, skipped;
 };
 
-// Adds a finding and copies all its strings except `kind`. The caller must call report_command() next.
+// Adds a finding and copies all its strings except `kind`. Its command is `katydid status` until it is set.
 void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
     PRINTF_LIKE(3, 4);
 // Sets the suggested command of the most recent finding.
 void report_command(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
+// Sets it to the command that the reason table has for `reason`. Returns false if there is none.
+bool report_advice(struct report *report, const char *reason, const char *job);
 // report_ok() records a check that passed, and report_skipped() one that was skipped. Duplicate texts are
 // ignored.
 void report_ok(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -101,6 +101,20 @@ class Jobs(Case):
         self.assertIn("fine", one.run("doctor", "fime", status=fleet.NOT_FOUND).stderr)
         one.run("doctor", "--since", "in 1h", status=fleet.USAGE)
 
+    def test_doctor_why_and_status_give_the_same_advice(self):
+        one = self.fleet.first_node()
+        one.add("stolen", "--operator", one.operator("ann", "--namespace", "main", *fleet.USER), "--every", "30d", "--", "true")
+        one.run("key", "revoke", "ann")
+        one.add("nowhere", "--every", "30d", "--where", "no=label", "--", "true")
+        one.add("breaker", "--every", "1s", "--pause-after", "1", "--", "false")
+        for job, advice in (("stolen", "review it before you run `katydid key revoke ann --adopt`"),
+                            ("nowhere", "katydid edit nowhere"), ("breaker", "katydid resume breaker")):
+            for command in ("status",), ("why", job), ("doctor", job):
+                with self.subTest(job=job, command=command):
+                    fleet.wait_until(lambda: advice in " ".join(one.run(*command, status=None).stdout.split()), 30, advice)
+        self.assertRegex(self.wait_for(one, "^stolen will not run")["command"], "^katydid show stolen ")
+        self.assertIn("thief", one.run("jobs", status=None).stdout)
+
     def test_a_query_that_fails_is_not_taken_for_an_empty_history(self):
         one = self.fleet.first_node()
         one.add("fine", "--every", "30d", "--", "true")

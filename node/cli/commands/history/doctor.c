@@ -10,54 +10,41 @@
 #include "node/cli/doctor/job_check.h"
 #include "node/cli/doctor/member_check.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/local_time.h"
 #include "node/os/clock.h"
 #include "proto/base/time_units.h"
 
 // ---- findings from the agent's status ----
 
-// The command to suggest for each kind of problem that the agent reports. A command that is not safe to
-// paste, such as one that expels a node, is not listed here. It appears only in the problem's text, which
-// says when to use it.
-static const struct advice {
+// The `kind` of each problem that the agent reports, or NULL if another check reports it.
+static const struct category {
     enum reason_code code;
-    const char *kind;    // category of the problem, or NULL if another check reports it
-    const char *command; // suggested command, or NULL if the code that checks this category chooses one
-    bool is_remote;      // the command must be run on the node that the finding is about
-} ADVICE[] = {
-    {REASON_FINDING_NODE_OFFLINE, NULL, NULL, false},
-    {REASON_FINDING_NODE_LONG_OFFLINE, NULL, NULL, false},
-    {REASON_FINDING_NODE_CLOCK_UNTRUSTED, NULL, NULL, false},
-    {REASON_FINDING_ZONE_UNKNOWN, NULL, NULL, false},
-    {REASON_FINDING_NODE_DISK_FULL, "node", "katydid status", true},
-    {REASON_FINDING_NODE_DISK_FAILED, "node", "katydid status", true},
-    {REASON_FINDING_NODE_RUNNER_FAILED, "node", "katydid status", true},
-    {REASON_FINDING_FILES_NO_SPACE, "node", "katydid status", true},
-    {REASON_FINDING_FILES_UNAVAILABLE, "node", "katydid status", true},
-    {REASON_FINDING_FILES_DROPPED, "node", "katydid status", true},
-    {REASON_FINDING_FILES_DAMAGED, "node", "katydid status", true},
-    {REASON_FINDING_UPGRADE_UNDONE, "node", "katydid status", false},
-    {REASON_FINDING_DISK_FULL, "disk", NULL, false},
-    {REASON_FINDING_DISK_FAILED, "disk", NULL, false},
-    {REASON_FINDING_STORAGE_LOST_HISTORY, "disk", NULL, false},
-    {REASON_FINDING_STORAGE_LOST_JOBS, "disk", NULL, false},
-    {REASON_FINDING_RUNNER_FAILED, "disk", NULL, false},
-    {REASON_FINDING_ZONE_DATA_DIFFERS, "zone", NULL, false},
-    {REASON_FINDING_CLOCK_UNTRUSTED, "clock", "katydid clock", false},
-    {REASON_FINDING_CLOCK_WENT_BACK, "clock", "katydid clock", false},
-    {REASON_FINDING_UNCONFINED, "confinement", "katydid status --node", false},
-    {REASON_FINDING_ISOLATED, "port", "ip address", false},
-    {REASON_FINDING_KEY_EXPIRING, "key", "katydid key list", false},
-    {REASON_FINDING_KEY_EXPIRED, "key", "katydid key list", false},
-    {REASON_FINDING_KEY_POSTDATED, "key", "katydid key list", false},
-    {REASON_FINDING_AUTHORITY_FORK, "key", "katydid key log", false},
-    {REASON_FINDING_AUTHORITY_VOID, "key", "katydid key log", false},
-    {REASON_FINDING_AUTHORITY_RIVAL, "key", "katydid key log", false},
-    {REASON_FINDING_VOTERS_AT_RISK, "voters", "katydid voters", false},
-    {REASON_FINDING_VOTERS_NO_MAJORITY, "voters", "katydid voters", false},
-    {REASON_FINDING_VOTERS_PENDING, "voters", "katydid voters", false},
-    {REASON_FINDING_VOTER_REMOVED, "voters", "katydid voters", false},
-    {REASON_NONE, "node", "katydid members", false}, // default for all other reason codes
+    const char *kind;
+} CATEGORIES[] = {
+    {REASON_FINDING_NODE_OFFLINE, NULL},
+    {REASON_FINDING_NODE_LONG_OFFLINE, NULL},
+    {REASON_FINDING_NODE_CLOCK_UNTRUSTED, NULL},
+    {REASON_FINDING_ZONE_UNKNOWN, NULL},
+    {REASON_FINDING_DISK_FULL, "disk"},
+    {REASON_FINDING_DISK_FAILED, "disk"},
+    {REASON_FINDING_STORAGE_LOST_HISTORY, "disk"},
+    {REASON_FINDING_STORAGE_LOST_JOBS, "disk"},
+    {REASON_FINDING_RUNNER_FAILED, "disk"},
+    {REASON_FINDING_ZONE_DATA_DIFFERS, "zone"},
+    {REASON_FINDING_CLOCK_UNTRUSTED, "clock"},
+    {REASON_FINDING_CLOCK_WENT_BACK, "clock"},
+    {REASON_FINDING_UNCONFINED, "confinement"},
+    {REASON_FINDING_ISOLATED, "port"},
+    {REASON_FINDING_KEY_EXPIRING, "key"},
+    {REASON_FINDING_KEY_EXPIRED, "key"},
+    {REASON_FINDING_KEY_POSTDATED, "key"},
+    {REASON_FINDING_AUTHORITY_FORK, "key"},
+    {REASON_FINDING_AUTHORITY_VOID, "key"},
+    {REASON_FINDING_AUTHORITY_RIVAL, "key"},
+    {REASON_FINDING_VOTERS_AT_RISK, "voters"},
+    {REASON_FINDING_VOTERS_NO_MAJORITY, "voters"},
+    {REASON_FINDING_VOTERS_PENDING, "voters"},
+    {REASON_FINDING_VOTER_REMOVED, "voters"},
+    {REASON_NONE, "node"}, // default for all other reason codes
 };
 
 static bool is_of_job(const struct control_problem *problem)
@@ -75,22 +62,30 @@ static bool has_older_zone_data(const char *problem)
 
 static void report_problem(struct doctor_context *doctor, const struct control_problem *problem)
 {
-    const struct advice *advice = ADVICE;
-    while (advice->code && advice->code != reason_code(problem->text))
-        advice++;
-    if (!advice->kind)
+    const struct category *category = CATEGORIES;
+    while (category->code && category->code != reason_code(problem->text))
+        category++;
+    if (!category->kind)
         return;
-    const bool is_remote = advice->is_remote || has_older_zone_data(problem->text);
+    const bool is_remote = reason_command(problem->text, "").is_remote || has_older_zone_data(problem->text);
     const struct report_finding finding = {
-        .kind = advice->kind, .needs_action = true, .on = is_remote ? problem->subject : NULL};
-    report_add(&doctor->report, &finding, "%s",
-               local_time_reason_brief(doctor->zone.zone, problem->text, doctor->now_ms).text);
-    if (advice->command || is_remote)
-        report_command(&doctor->report, "%s", advice->command ? advice->command : "katydid doctor");
-    else if (strcmp(finding.kind, "disk") == 0)
+        .kind = category->kind, .needs_action = true, .on = is_remote ? problem->subject : NULL};
+    report_add(&doctor->report, &finding, "%s", doctor_problem_text(doctor, problem->text, "").text);
+    if (strcmp(finding.kind, "disk") == 0)
         host_check_advise_disk(doctor);
-    else
+    else if (strcmp(finding.kind, "zone") == 0 && !is_remote)
         host_check_advise_zones(doctor);
+    else if (!report_advice(&doctor->report, problem->text, ""))
+        report_command(&doctor->report, "katydid %s", is_remote ? "doctor" : "members");
+}
+
+static void report_work(struct doctor_context *doctor, const char *kind, const char *reason, const char *name)
+{
+    report_add(&doctor->report, &(struct report_finding){.kind = kind, .needs_action = true}, "%s",
+               doctor_text(doctor, reason).text);
+    // The command for the cause of blocked work might not accept the name of a batch
+    const bool is_blocked = reason_code(reason) == REASON_FINDING_WORK_BLOCKED;
+    report_advice(&doctor->report, is_blocked ? REASON_CONST(FINDING_WORK_BLOCKED) : reason, name);
 }
 
 // Reports what a job's health does not show: dropped requests, blocked one-off work, and a secret that no run
@@ -100,27 +95,14 @@ static void report_job_problem(struct doctor_context *doctor, const struct contr
     const char *text = problem->text;
     if (doctor->job && strcmp(name_short_job(doctor->job), name_short_job(problem->subject)) != 0)
         return;
-    if (reason_code(text) == REASON_FINDING_REQUESTS_DROPPED) {
-        report_add(&doctor->report, &(struct report_finding){.kind = "dropped", .needs_action = true}, "%s",
-                   doctor_text(doctor, text).text);
-        report_command(&doctor->report, "katydid runs %s --failed", name_short_job(problem->subject));
-    }
-    if (reason_code(text) == REASON_FINDING_WORK_BLOCKED ||
-        reason_code(text) == REASON_FINDING_BATCH_FAILED) {
-        report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
-                   doctor_text(doctor, text).text);
-        if (reason_code(text) == REASON_FINDING_BATCH_FAILED)
-            report_command(&doctor->report, "katydid batches %s --failed", name_short_job(problem->subject));
-        else
-            report_command(&doctor->report, "katydid queue");
-    }
-    if (reason_code(text) != REASON_FINDING_JOB_PROBLEM ||
-        !(reason_find(text, REASON_SECRET_UNKNOWN) || reason_find(text, REASON_SECRET_NOT_SEALED) ||
-          reason_find(text, REASON_SECRET_SIGNER_DENIED)))
-        return;
-    report_add(&doctor->report, &(struct report_finding){.kind = "secret", .needs_action = true}, "%s",
-               doctor_text(doctor, text).text);
-    report_command(&doctor->report, "katydid secret list");
+    if (reason_code(text) == REASON_FINDING_REQUESTS_DROPPED)
+        report_work(doctor, "dropped", text, problem->subject);
+    if (reason_code(text) == REASON_FINDING_WORK_BLOCKED || reason_code(text) == REASON_FINDING_BATCH_FAILED)
+        report_work(doctor, "one_off", text, problem->subject);
+    if (reason_code(text) == REASON_FINDING_JOB_PROBLEM &&
+        (reason_find(text, REASON_SECRET_UNKNOWN) || reason_find(text, REASON_SECRET_NOT_SEALED) ||
+         reason_find(text, REASON_SECRET_SIGNER_DENIED)))
+        report_work(doctor, "secret", text, problem->subject);
 }
 
 // Reports the agent's problems that the job checks do not find. The agent sends a list of limited length,
@@ -169,14 +151,9 @@ static void check_one_off_work(struct doctor_context *doctor)
 {
     CLEANUP(one_off_deinit) struct one_off_work work = {0};
     one_off_fetch(&doctor->client, &work);
-    for (size_t i = 0; i < work.count; i++) {
-        const struct one_off_item *item = &work.items[i];
-        if (!item->finding.packed[0])
-            continue;
-        report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
-                   doctor_text(doctor, item->finding.packed).text);
-        report_command(&doctor->report, "katydid runs %s", name_short_job(item->name));
-    }
+    for (size_t i = 0; i < work.count; i++)
+        if (work.items[i].finding.packed[0])
+            report_work(doctor, "one_off", work.items[i].finding.packed, work.items[i].name);
     if (work.unchecked_count || !work.is_listed)
         report_skipped(&doctor->report, "some batches and commands (no answer in time)");
 }

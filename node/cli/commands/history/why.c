@@ -33,6 +33,7 @@
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 // ---- finding the upstream job that blocked this one ----
 
@@ -262,6 +263,8 @@ static void print_not_due(const struct inquiry *inquiry)
     if (inquiry->upstream.is_found) {
         wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(inquiry).text, job,
                     RUNS_WHEN[inquiry->upstream.wanted]);
+    } else if (transient_is_job(inquiry->why.job) && !inquiry->has_time) {
+        wrap_format("no node has reported a run of %s; `katydid queue` lists what is waiting", job);
     } else if (is_without_times(inquiry)) {
         wrap_format("this node cannot compute when %s is due", job);
     } else if (has_calendar(inquiry->definition)) {
@@ -321,6 +324,10 @@ static void print_health(const struct inquiry *inquiry)
                     print_outcome(row->last_status));
     if (health_is_bad(row->health) && problem[0] && !strstr(inquiry->why.reason, problem))
         wrap_format("not healthy: %s", local_time_reason(inquiry->zone.zone, problem, inquiry->now_ms).text);
+    if (health_is_bad(row->health) && problem[0] && !reason_has_advice(problem) &&
+        !transient_is_job(inquiry->why.job))
+        wrap_format("to fix it: %s",
+                    reason_text(reason_make(REASON_FINDING_EDIT_JOB, inquiry->why.job).packed).text);
 }
 
 static bool is_unreached(const struct control_why *why)

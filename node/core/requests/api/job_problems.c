@@ -18,57 +18,6 @@ static struct control_problem about_job(const struct job *job)
     return problem_about(definition_channel_name(job->name) ? CONTROL_OF_CHANNEL : CONTROL_OF_JOB, job->name);
 }
 
-// Returns true if the text of `problem` already tells the user what to do, or names a node that only has to
-// recover. For any other problem, the fix is to edit the job.
-static bool has_next_step(const char *problem)
-{
-    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,
-                                             REASON_QUARANTINED,
-                                             REASON_QUARANTINED_ON_NODE,
-                                             REASON_START_UNKNOWN,
-                                             REASON_SIGNER_REVOKED,
-                                             REASON_SIGNER_EXPIRED,
-                                             REASON_SIGNER_POSTDATED,
-                                             REASON_OWNER_TOO_OLD,
-                                             REASON_SEE_RUNS,
-                                             REASON_RUNS_HELD,
-                                             REASON_EARLIER_RUNS_UNKNOWN,
-                                             REASON_NODE_OFFLINE,
-                                             REASON_NODE_NOT_SEEN,
-                                             REASON_NODE_DRAINED,
-                                             REASON_NODE_DISK_FULL,
-                                             REASON_NODE_UNAVAILABLE,
-                                             REASON_NODE_CLOCK_UNTRUSTED,
-                                             REASON_NODE_UNREACHABLE,
-                                             REASON_GROUP_BLOCKED,
-                                             REASON_FAILED_ON_OFFLINE_NODE,
-                                             REASON_HEALTH_REPORTS_DROPPED,
-                                             REASON_NO_MAJORITY,
-                                             REASON_JOB_QUARANTINED,
-                                             REASON_NO_VOTERS,
-                                             REASON_WEBHOOK_NO_LISTENER,
-                                             REASON_WEBHOOK_GATEWAY_DENIED,
-                                             REASON_WEBHOOK_NO_SECRET,
-                                             REASON_WEBHOOK_GATEWAY_MISSING,
-                                             REASON_WEBHOOK_REFUSED,
-                                             REASON_DELIVERIES_IN_DOUBT,
-                                             REASON_DELIVERIES_CUT_OFF,
-                                             REASON_DELIVERIES_OWNER_TOO_OLD,
-                                             REASON_NO_PEER_ONLINE,
-                                             REASON_SECRET_NOT_SEALED,
-                                             REASON_SHARE_USED_UP,
-                                             REASON_RELEASE_REJECTED,
-                                             REASON_RELEASE_HALTED,
-                                             REASON_RELEASE_FAILED,
-                                             REASON_RELEASE_BLOCKED,
-                                             REASON_RELEASE_NO_MAJORITY,
-                                             REASON_RELEASE_NODE_SILENT};
-    for (size_t i = 0; i < COUNT_OF(CODES); i++)
-        if (reason_find(problem, CODES[i]))
-            return true;
-    return false;
-}
-
 static void add_failure(const struct job *job, const struct health_summary *summary,
                         struct problem_list *found)
 {
@@ -104,7 +53,7 @@ static void add_job_problem(const struct api *api, const struct job *job, const 
     struct reason finding =
         reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
                     state->is_reported ? reason_make(REASON_FINDING_REPORTED, problem).packed : problem);
-    if (!has_next_step(problem))
+    if (!reason_has_advice(problem))
         reason_append(&finding, reason_make(REASON_FINDING_EDIT_JOB, job->name).packed);
     problem_add(found, about_job(job), finding);
 }

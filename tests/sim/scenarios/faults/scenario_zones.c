@@ -231,7 +231,7 @@ static void zone_unknown_on_all_nodes_is_reported(void **state)
         problem_of(sim->nodes[i], text);
         assert_string_equal(text, all);
         status_of(sim->nodes[i], text);
-        snprintf(expected, sizeof expected, "job j0: %s; `katydid edit j0`\n", all);
+        snprintf(expected, sizeof expected, "job j0: %s\n", all);
         assert_string_equal(text, expected);
         scenario_request(sim->nodes[i],
                          &(struct control_request){.kind = CONTROL_WHY,

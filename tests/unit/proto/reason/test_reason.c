@@ -141,7 +141,8 @@ static void every_template_is_well_formed(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(PACKED); i++) {
         assert_int_equal(reason_code(PACKED[i]), REASON_UNKNOWN + 1 + i);
-        assert_null(strpbrk(reason_text(PACKED[i]).text, "{}[]|"));
+        assert_null(strpbrk(reason_text(PACKED[i]).text, "{}[]|^@"));
+        assert_null(strpbrk(reason_command(PACKED[i], "a").text, "{}[]|^@`J"));
     }
 }
 
