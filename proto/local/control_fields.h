@@ -157,6 +157,7 @@
     FIELD(1600, REASON, aside, "stepped_aside") /* why, or empty */ \
     FIELD(86, TEXTS, drained_nodes, "drained_nodes", drained_count, CONTROL_NAME_COUNT_MAX, \
           LIMIT_NAME_SIZE_MAX) /* the first names, if there are more */ \
+    FIELD(1601, BOOL, may_be_aside, NULL) /* one of them may not obey `drain NODE --undo` */ \
     FIELD(36, BOOL, isolated, "isolated") /* no other node responds to this one */ \
     FIELD(37, BOOL, is_clone, "is_clone") /* this node is a clone of one that runs elsewhere */ \
     FIELD(20, BOOL, clock_trusted, "clock_trusted") \

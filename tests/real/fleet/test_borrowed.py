@@ -45,6 +45,20 @@ class Borrowed(fleet_case.FleetCase):
         self.hub.run("wait", "b")
         self.hub.run("drain", "laptop", "--hand-back", status=fleet.FAILED)
 
+    def test_only_the_owner_is_advised_to_end_a_hand_back(self):
+        laptop = self.join("laptop")
+        laptop.run("drain", "--hand-back")
+        wait_until(lambda: self.hub.status()["drained_nodes"] and laptop.status()["stepped_aside_code"], 60, "both know")
+        self.assertNotIn("--undo", self.hub.run("status", status=None).stdout)
+        self.assertIn("`katydid drain --undo`", laptop.run("status", status=None).stdout)
+        self.assertTrue(all(row["command"] for row in laptop.ask("doctor", status=None)["findings"]))
+
+    def test_why_explains_a_command_that_waits_for_its_node(self):
+        self.join("laptop", role=()).stop()
+        name = self.hub.ask("exec", *fleet.USER, "--node", "laptop", "--within", "1h", "--", "true", status=None)["name"]
+        self.assertIn("no node has reported a run", self.hub.run("why", name, status=None).stdout)
+        wait_until(lambda: "1 waiting" in self.hub.run("queue", status=None).stdout, 60, "the queue lists it")
+
     @suite.slow
     def test_a_false_condition_moves_running_and_waiting_shards(self):
         laptop = self.join("laptop", "--slots", "1", "--when", f"command=test ! -e {self.here}/in-use")

@@ -95,7 +95,9 @@ static void print_drained(const struct control_status *status)
     if (status->aside[0] && status->drained_count == 1)
         return;
     AUTO_FREE char *names = print_commas(status->drained_nodes, status->drained_count);
-    if (names[0])
+    if (status->may_be_aside)
+        wrap_field("drained: ", "%s; `katydid status` there says how that ends", names);
+    else if (names[0])
         wrap_field("drained: ", "%s; to undo: katydid drain %s --undo", names,
                    status->drained_count == 1 ? status->drained_nodes[0] : "NODE");
 }

@@ -17,6 +17,7 @@
 #include "node/core/requests/api/status_problems.h"
 #include "node/core/requests/clock/clock_jump.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/authority_records.h"
 #include "proto/record/transient_job.h"
 
 #include <stdlib.h>
@@ -96,15 +97,19 @@ static void mark_silent(struct api *api, struct answer *answer, uint64_t since_m
     free(asked.unreachable);
 }
 
-static size_t list_drained(const struct api *api, const char *names[CONTROL_NAME_COUNT_MAX])
+// A node does not announce why it is drained. If no operator has signed a request, it may have stepped aside.
+static void list_drained(const struct api *api, const char **names, struct control_status *status)
 {
-    size_t count = 0;
-    for (const struct directory_node *node = NULL;
-         count < CONTROL_NAME_COUNT_MAX && (node = directory_next(&api->self->directory, node));)
-        if (!node->is_revoked && fleet_is_drained(api->fleet, node) &&
-            fleet_state_of(api->fleet, &node->id) != FLEET_LEFT)
-            names[count++] = node->name;
-    return count;
+    for (const struct directory_node *node = NULL; status->drained_count < CONTROL_NAME_COUNT_MAX &&
+                                                   (node = directory_next(&api->self->directory, node));) {
+        if (node->is_revoked || !fleet_is_drained(api->fleet, node) ||
+            fleet_state_of(api->fleet, &node->id) == FLEET_LEFT)
+            continue;
+        names[status->drained_count++] = node->name;
+        status->may_be_aside |= node_id_equal(&node->id, &api->self->id)
+                                    ? status->aside[0] != 0
+                                    : (node->serial >> NODE_RECORD_DRAIN_SHIFT) % 2 == 0;
+    }
 }
 
 static void reply_status(struct api *api, struct answer *answer)
@@ -136,7 +141,6 @@ static void reply_status(struct api *api, struct answer *answer)
         .drained = api->self->drained,
         .aside = api->self->aside.packed,
         .drained_nodes = drained,
-        .drained_count = list_drained(api, drained),
         .isolated = gossip_is_isolated(api->fleet->gossip),
         .is_clone = api->fleet->clone.is_passive,
         .clock_trusted = clock_is_trusted(api->self),
@@ -168,6 +172,7 @@ static void reply_status(struct api *api, struct answer *answer)
         .records = (uint32_t)api->self->table.records.count,
         .voters = view.voters,
     };
+    list_drained(api, drained, &reply.is.status);
     // Hashing the job table is slow, so skip it if the client asked only for local status, as CLI commands do
     // before they sign a change, or for an overview.
     if (!answer->local && !answer->is_overview)
