@@ -84,7 +84,12 @@ foreach(layer proto crdt gossip core io cli)
 endforeach()
 precompile(io_hot store)
 
-add_executable(katydid node/main.c)
+# The commit is in no library, so that a new one compiles one line and links one program.
+set(commit_code "${CMAKE_BINARY_DIR}/commit.c")
+add_custom_target(commit BYPRODUCTS "${commit_code}" COMMENT "Looking up the commit" VERBATIM
+    COMMAND ${CMAKE_COMMAND} "-DSOURCE=${CMAKE_SOURCE_DIR}" "-DOUTPUT=${commit_code}" -P "${CMAKE_SOURCE_DIR}/tools/cmake/commit.cmake")
+
+add_executable(katydid node/main.c "${commit_code}")
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
 set_target_properties(katydid PROPERTIES KATYDID_STATIC ${KATYDID_TESTING}) # the tests start it thousands of times

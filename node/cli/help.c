@@ -216,9 +216,14 @@ int commands_help(const struct command_line *line)
     return COMMAND_DONE;
 }
 
+// The commit of this build, or "" if unknown. tools/cmake/commit.cmake overrides it in the program `katydid`.
+__attribute__((weak)) const char *help_commit = "";
+
 int commands_version(const struct command_line *line)
 {
     (void)line;
-    RESULT_SHOW(json_pack("{s:s}", "version", KATYDID_VERSION), printf("katydid %s\n", KATYDID_VERSION));
+    const char *commit = help_commit[0] ? help_commit : NULL;
+    RESULT_SHOW(json_pack("{s:s, s:s?}", "version", KATYDID_VERSION, "commit", commit),
+                printf("katydid %s (commit %s)\n", KATYDID_VERSION, commit ? commit : "unknown"));
     return COMMAND_DONE;
 }

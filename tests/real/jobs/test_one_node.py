@@ -6,6 +6,7 @@ import time
 import fleet
 import history
 import fleet_case
+import needs
 import suite
 
 
@@ -249,6 +250,17 @@ class ManualRuns(fleet_case.FleetCase):
         times = self.node.ask("next", "nightly", "--from", "2027-03-27T12:00:00Z", "--count", "2")
         # DST moves the clock from 2:00 to 3:00 that night. A due time in the gap runs at the end of the gap.
         self.assertEqual(times, ["2027-03-28T01:00:00.000Z", "2027-03-29T00:30:00.000Z"])
+
+
+class Version(fleet_case.FleetCase):
+    def test_the_version_names_the_commit(self):
+        node = self.fleet.node("one")
+        answer = node.ask("version")
+        self.assertEqual(node.run("version").stdout, f"katydid {answer['version']} (commit {answer['commit'] or 'unknown'})\n")
+        generated = os.path.join(os.path.dirname(fleet.BINARY), "commit.c")
+        needs.file(generated).check()
+        with open(generated, encoding="ascii") as file:
+            self.assertEqual(answer["commit"] or "", file.read().split('"')[1])
 
 
 class ExitStatus(fleet_case.FleetCase):
