@@ -1,7 +1,10 @@
-# check_page_fetch.py - the build unpacks a library of the web page only if it has the hash of the lock file.
+# check_page_fetch.py - the build unpacks a library of the web page only if it has the hash of the lock file,
+# and needs none for the unchanged page of a source archive.
 import base64
 import hashlib
+import os
 import pathlib
+import shutil
 import sys
 import tarfile
 import tempfile
@@ -52,6 +55,18 @@ class Fetch(unittest.TestCase):
     def test_files_stay_in_their_package(self):
         self.assertRaises(SystemExit, self.fetch, self.publish("../beside.js"))
         self.assertEqual(self.files(), [])
+
+    def test_a_shipped_bundle_needs_no_registry_until_the_page_changes(self):
+        os.environ["npm_config_registry"] = self.folder.as_uri()
+        source, built = shutil.copytree(f"{tree.ROOT}/node/page", self.folder / "node/page"), self.folder / "built"
+        page.shipped_bundle(source).parent.mkdir()
+        page.shipped_bundle(source).write_text("shipped")
+        page.fetch(source, built)
+        page.bundle(source, built)
+        self.assertEqual((built / "page.c").read_text(), "shipped")
+        (source / "page.jsx").write_text("edited")
+        for step in page.fetch, page.bundle:
+            self.assertRaisesRegex(SystemExit, "cannot download", step, source, built)
 
 
 unittest.main()

@@ -4,7 +4,7 @@ import shutil
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-SKIPPED_FOLDERS = {".git", ".cache", "build", "out", "corpus", "__pycache__"}
+SKIPPED_FOLDERS = {".git", ".cache", "build", "bundled", "out", "corpus", "__pycache__"}
 
 
 def files(*suffixes):

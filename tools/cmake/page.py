@@ -5,6 +5,7 @@
 #
 # npm maintains the lock file, but the build needs neither npm nor node: esbuild is a native program, and installing
 # Debian's npm takes as long as all other packages of the build together. No script of a package runs.
+# The source archive of a release contains page.c, which is used as long as the page's files are unchanged.
 import base64
 import concurrent.futures
 import hashlib
@@ -72,12 +73,25 @@ def fetch_package(registry, folder, path, entry):
     stamp.write_text(entry["integrity"])
 
 
-def fetch(source, folder):
+def shipped_bundle(source):
+    """Returns where a source archive has page.c. The name is a hash of the inputs, so an edited page never gets a stale bundle."""
+    files = [pathlib.Path(__file__), *sorted(filter(pathlib.Path.is_file, source.rglob("*")))]
+    digest = hashlib.sha256(b"".join(hashlib.sha256(file.read_bytes()).digest() for file in files))
+    return source.parents[1] / "bundled" / f"page-{digest.hexdigest()[:16]}.c"
+
+
+def fetch_all(source, folder):
     registry = find_registry()
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda package: fetch_package(registry, folder, *package), locked_packages(source).items()))
     if not (folder / ESBUILD).exists():
         sys.exit(f"esbuild has no program for {platform.machine()}")
+
+
+def fetch(source, folder):
+    folder.mkdir(parents=True, exist_ok=True)
+    if not shipped_bundle(source).exists():
+        fetch_all(source, folder)
 
 
 def licences(source, folder):
@@ -97,6 +111,12 @@ def run_esbuild(source, folder):
 
 
 def bundle(source, folder):
+    shipped = shipped_bundle(source)
+    if shipped.exists():
+        shutil.copyfile(shipped, folder / "page.c")
+        return
+    if shipped.parent.exists():  # the page of an archive was edited, perhaps after fetch()
+        fetch_all(source, folder)
     plain = {name: (source / name).read_bytes() for name in ("index.html", "icon.svg")}
     # The gzip program gives reproducible output; that of zlib depends on its version and on the CPU.
     packed = {name: subprocess.check_output(["gzip", "-9", "--no-name"], input=data)

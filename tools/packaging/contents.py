@@ -1,10 +1,14 @@
 # contents.py - lists the components of a static binary, as licence texts and as a CycloneDX SBOM.
 import base64
 import json
+import sys
 
 import cross
 import inputs
 import shell
+
+sys.path.insert(0, str(shell.ROOT / "tools/cmake"))
+import page
 
 # Maps a source package to (SPDX licence, files that must be shipped with a binary). A source file listed here has its
 # own licence terms, which are taken from its first comment.
@@ -49,10 +53,11 @@ def page_libraries():
 
 
 def libraries_text(work, target):
-    parts = []
+    parts, folder = [], work / target.name / "katydid/page"
+    page.fetch_all(shell.ROOT / "node/page", folder)  # a build from the source archive has not needed them
     for name, entry in page_libraries().items():
         parts.append(f"==== {name} {entry['version']}: {entry['license']} ====")
-        parts.append(notice_in(work / target.name / "katydid/page/node_modules" / name / "LICENSE"))
+        parts.append(notice_in(folder / "node_modules" / name / "LICENSE"))
     for name, (licence, files) in LICENCES.items():
         parts.append(f"==== {title_of(name)} {inputs.find(name).version}: {licence} ====")
         parts += [notice_in(inputs.get(work, name) / file) for file in files]

@@ -20,7 +20,7 @@ The program has these libraries in it:
 
 """
 
-Release = collections.namedtuple("Release", "version time maintainer")
+Release = collections.namedtuple("Release", "number version time maintainer")
 
 
 def find_release():
@@ -34,7 +34,7 @@ def find_release():
                                 "SOURCE_DATE_EPOCH=SECONDS DEBEMAIL='NAME <ADDRESS>'") from None
     time = datetime.datetime.fromtimestamp(int(ask("SOURCE_DATE_EPOCH", "%ct")), datetime.timezone.utc)
     number = re.search(r"katydid VERSION (\S+)", (shell.ROOT / "CMakeLists.txt").read_text())[1]
-    return Release(f"{number}+{time:%Y%m%d.%H%M%S}", time, ask("DEBEMAIL", "%an <%ae>").strip())
+    return Release(number, f"{number}+{time:%Y%m%d.%H%M%S}", time, ask("DEBEMAIL", "%an <%ae>").strip())
 
 
 def compress(path):

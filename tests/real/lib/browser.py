@@ -11,7 +11,8 @@ import processes
 
 PAGE = os.path.join(os.path.dirname(fleet.BINARY), "page")
 CHROMIUM = shutil.which("chromium-headless-shell")
-PROGRAMS = needs.program("node", "chromium-headless-shell")
+PROGRAMS = needs.Need("node, chromium-headless-shell and playwright-core, which a build from the source archive does not fetch",
+                      lambda: shutil.which("node") and CHROMIUM and os.path.isdir(f"{PAGE}/node_modules/playwright-core"))
 PATIENCE_S = 30
 
 
