@@ -331,7 +331,7 @@ class Systemd(Debian, fleet_case.FleetCase):
         for machine in machines:
             os.makedirs(f"{machine.root}/build/package/out")
             shutil.copy(max(packages), f"{machine.root}/build/package/out")
-        install = documented_command("apt-get install ./").replace("install", "install -y")
+        install = documented_command("apt-get install ./").replace("install ./", "install -y /build/package/out/")
         nas.fetch(install)
         self.assertEqual(nas.type("systemctl is-enabled katydid; systemctl is-active katydid || true").split(), ["enabled", "inactive"])
         nas.type(documented_command("katydid init --service"))
