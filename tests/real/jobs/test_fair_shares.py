@@ -124,6 +124,13 @@ class Shares(fleet_case.FleetCase):
         self.expect("key guest", "runs per second")
         self.node.run("run", "lab/j1", "--wait")
 
+    def test_a_job_among_the_alert_channels_takes_a_slot(self):
+        self.start("--slots", "2")
+        key = self.node.operator("alerts", "--namespace", "notify", *fleet.USER)
+        self.node.add("notify/many", "--operator", key, "--shards", "2", "--", "sleep", "600")
+        self.node.run("run", "notify/many")
+        fleet.wait_until(lambda: "'is_slot_reserved': True" in str(self.node.ask("queue")), 30, "the second shard waits")
+
     def test_a_webhook_leaves_a_slot(self):
         self.start("--slots", "3")
         self.node.add("hooked", "--busy", "allow", "--", "sleep", "600")

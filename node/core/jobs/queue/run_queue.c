@@ -338,7 +338,10 @@ void queue_set_processes(struct queue *queue, uint32_t count)
 size_t queue_count_free(const struct queue *queue, const struct resources *demand)
 {
     const struct queue_amounts amounts = amounts_of(queue, demand);
-    int64_t count = queue->waiting_count || queue->frozen_count ? 0 : queue->free.of[QUEUE_PROCESSES];
+    int64_t count = queue->free.of[QUEUE_PROCESSES];
+    for (size_t i = 0; i < queue->lane_count; i++)
+        if (!queue->lanes[i]->quota.slots && queue->lanes[i]->waiting.count + queue->lanes[i]->frozen.count)
+            return 0;
     for (int kind = 0; kind < QUEUE_KIND_COUNT; kind++)
         if (amounts.of[kind])
             count = MIN_OF(count, queue->free.of[kind] / amounts.of[kind]);

@@ -47,7 +47,8 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     // An alert takes no slot, because it may have to report that all slots are held. That must not be a way
     // around a key's slot limit.
     static const struct resources_item no_slot = {.name = RESOURCES_SLOTS};
-    const bool is_channel = definition_channel_name(job->name) && !definition->demand.count && !quota.slots;
+    const bool is_channel =
+        definition_channel_name(job->name) && !definition->demand.count && !quota.is_limited;
     // Nor does a service, which would never give its slot back, or an operator's command.
     const bool is_exempt =
         (definition_is_service(definition) && !quota.is_limited) || admission_is_exempt(schedule, job);

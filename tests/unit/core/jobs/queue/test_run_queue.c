@@ -150,6 +150,7 @@ static void a_key_reserves_no_more_than_its_quota(void **state)
     assert_move(0, QUEUE_START, ADD("cpu=8", 0, LONG, KEY(1, 2)));
     for (char demand[] = "cpu=1"; demand[4] < '8'; demand[4]++)
         (void)ADD(demand, 1, LONG, KEY(1, 2));
+    assert_int_equal(queue_count_free(&queue, &(struct resources){0}), 7);
     assert_move(2, QUEUE_START, ADD("slots=5", 2, LONG, KEY(2, 0)));
 }
 
