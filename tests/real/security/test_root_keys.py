@@ -3,6 +3,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import time
 
 import fleet
 import fleet_case
@@ -93,6 +94,7 @@ class RootKeys(Desk):
         self.one.run("cp", *fleet.USER, str(pid), f"two:{self.folder}/copy")
         self.await_status(two, "finding_authority", False)
 
+    @suite.slow
     def test_peers_that_the_thief_has_made_workers_or_purged_return(self):
         two, three, planted = self.fleet.join("two", self.one), self.fleet.join("three", self.one), self.fleet.node("planted")
         worker = self.fleet.join("worker", self.one, "--worker")
@@ -101,14 +103,18 @@ class RootKeys(Desk):
         planted.run("join", "-", "--name", "planted", stdin=self.as_thief(self.one, *thief, "invite").stdout)
         planted.start()
         fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 5 for node in (self.one, planted)), 60, "all know each other")
+        self.as_thief(self.one, *thief, "exec", *fleet.USER, "--node", "one", "--", "echo", "trail")
         self.as_thief(self.one, *thief, "expel", "three", "--purge")
+        self.as_thief(self.one, *thief, "role", "worker", "peer")
         for node in two, self.one:
             self.as_thief(planted, *thief, "role", node.name, "worker")
         for node in two, self.one:
-            fleet.wait_until(lambda: node.status()["members"]["alive"] == 2, 60, f"{node} knows only the thief's peer")
+            fleet.wait_until(lambda: node.run("history", status=None).returncode == fleet.FAILED, 60, f"{node} is a worker")
+        time.sleep(22)  # two sweeps, in which a worker erases what is not meant for it
         self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
         self.await_recovery(self.one, two, three)
         fleet.wait_until(lambda: "reloading all records" in worker.log_text(), 60, "the worker has the checkpoint")
+        self.assertIn("echo trail", self.one.run("history", status=None).stdout)
 
     def test_owner_who_was_locked_out_by_a_fork_returns(self):
         two = self.fleet.join("two", self.one)

@@ -254,12 +254,10 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     return true;
 }
 
-void fleet_forget_address(struct fleet *fleet, const struct node_id *id)
+bool fleet_may_return(const struct fleet *fleet)
 {
-    const struct directory_node *node = directory_find(&fleet->self->directory, id);
     const struct directory_node *self = directory_find(&fleet->self->directory, &fleet->self->id);
-    if (!node || !self || !(directory_node_may_admit(node) || directory_node_may_admit(self)))
-        fleet_write_member(fleet, id, EFFECT_WRITE_MUST, (struct bytes){0});
+    return self && directory_node_may_return(self);
 }
 
 void fleet_load_member(struct fleet *fleet, struct bytes envelope)

@@ -186,6 +186,8 @@ void audit_log_follow_role(struct audit_log *log)
     struct self *self = log->net->self;
     const bool is_peer = !fleet_is_worker(log->net->fleet, &self->id), has_changed = is_peer != log->is_kept;
     log->is_kept = is_peer;
+    if (!is_peer && fleet_may_return(log->net->fleet))
+        return; // or a key could erase its trail with `role`
     if (has_changed)
         outbox_write_meta(&self->outbox, AUDIT_META, bytes_of("1", is_peer));
     if (has_changed && !is_peer)

@@ -567,6 +567,16 @@ static bool is_introduction(const struct ingest *ingest, struct bytes record)
            envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
 }
 
+void ingest_peer_checkpoint(struct ingest *ingest, struct bytes payload)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct message_list list;
+    if (!message_list_decode(payload, &arena, &list))
+        for (size_t i = 0; i < list.count; i++)
+            if (list.items[i].size && list.items[i].data[0] == ENVELOPE_AUTHORITY)
+                ingest_peer_record(ingest, &(struct node_id){{0}}, list.items[i]);
+}
+
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};

@@ -54,5 +54,6 @@ void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struc
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Ingests the membership proof that an unknown node presents, as the caller or as the listener.
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload);
+void ingest_peer_checkpoint(struct ingest *ingest, struct bytes payload); // only its authority entries
 
 #endif

@@ -120,9 +120,11 @@ static void sweep(void *context, struct timeout *timer)
     if (!is_attached(ingest))
         return;
     const size_t record_count = count_records(ingest->self);
-    if (!delete_jobs(ingest))
+    const bool keeps_all = fleet_may_return(ingest->fleet);
+    if (keeps_all || !delete_jobs(ingest))
         timer_start_lazy(&ingest->self->timers, timer, ingest->self->now_ms + SWEEP_MS, sweep, ingest);
-    delete_workers(ingest);
+    if (!keeps_all)
+        delete_workers(ingest);
     ingest_apply_changes(ingest);
     erase_deleted(ingest->self, record_count);
 }

@@ -94,3 +94,22 @@ void expulsion_update(struct core *core)
     if (!core->self.is_expelled && fleet_is_expelled(&core->fleet, &core->self.id))
         expel_self(core);
 }
+
+void expulsion_recall_worker(struct core *core)
+{
+    enum { ROUND_S_MIN = 16 };
+    const struct self *self = &core->self;
+    bool has_void = false;
+    for (size_t i = 0; self->authority.checkpoint && i < self->authority.entry_count; i++)
+        has_void |= self->authority.entries[i]->is_void;
+    if (!has_void || fleet_is_worker(&core->fleet, &self->id))
+        return;
+    uint64_t turn = self->now_ms / 1000 % MAX_OF(self->directory.nodes.count, (size_t)ROUND_S_MIN);
+    const struct directory_node *node = directory_next(&self->directory, NULL);
+    while (node && turn--)
+        node = directory_next(&self->directory, node);
+    struct address address;
+    if (node && node->is_worker && !node->is_revoked && !fleet_is_counted(&core->fleet, &node->id) &&
+        links_address(&core->net, &node->id, &address))
+        links_connect(&core->net, &node->id, &address);
+}

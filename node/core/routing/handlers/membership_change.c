@@ -229,7 +229,10 @@ static void member_changed(struct core *core, const struct node_id *id)
     announce_change(core);
     view_sync_on_member(&core->net, id);
     if (!member && fleet_is_stranger(&core->fleet, id)) {
-        fleet_forget_address(&core->fleet, id);
+        // A checkpoint that makes a demotion void must be able to travel either way.
+        if (!fleet_may_return(&core->fleet) &&
+            !directory_node_may_return(directory_find(&core->self.directory, id)))
+            fleet_write_member(&core->fleet, id, EFFECT_WRITE_MAY, (struct bytes){0});
         links_drop(core, id);
     }
     contact_history_on_change(&core->fleet, id);

@@ -468,20 +468,19 @@ static bool confirm_outgoing(struct core *core, struct link *link, const struct 
 static bool confirm_incoming(struct core *core, struct link *link, const struct stream_event *event)
 {
     struct link_hello caller;
-    const bool is_worker = fleet_is_worker(&core->fleet, &core->self.id);
     if (link_hello_decode(event->payload, &caller) ||
         (links_is_relayed(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
-    const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
-    if (link->wants_proof && is_worker && !node)
+    // A checkpoint can make void what this node knows of roles and expulsions, so it comes first.
+    ingest_peer_checkpoint(&core->ingest, caller.records);
+    if (link->wants_proof && fleet_is_worker(&core->fleet, &core->self.id))
         return false; // workers must not learn of each other
-    // A checkpoint in the hello can make void what this node knows of roles and expulsions.
-    if (!node || node->is_revoked || core->self.is_expelled || is_worker) {
+    const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
+    if (!node || node->is_revoked || core->self.is_expelled) {
         ingest_peer_introduction(&core->ingest, caller.records);
         node = find_with_key(core, &caller.id, &event->remote);
     }
-    if (!node || (link->wants_proof && is_worker) ||
-        !link_hello_verify(&caller, stream_hash(&link->stream), &node->key))
+    if (!node || !link_hello_verify(&caller, stream_hash(&link->stream), &node->key))
         return false;
     if (node->is_revoked) {
         expulsion_notify(core, link, &node->id);
