@@ -159,7 +159,9 @@ static const char *find_obstacle(struct session *session, const struct definitio
         const struct control_member *node = &reply.is.member;
         if (node->self && node->is_worker)
             obstacle = "this node is a worker; use a peer from `katydid members`";
-        else if (node->self && kept && features_find_missing(&node->features, kept))
+        else if (node->self && kept &&
+                 features_has(&node->features, FEATURES_FILES) && // 1.0 gets its own advice
+                 features_find_missing(&node->features, kept))
             obstacle = "this node's agent is too old to keep the files of this job; run `katydid upgrade`, "
                        "or use a newer peer";
     }
