@@ -110,6 +110,8 @@ class RootKeys(Desk):
             self.as_thief(planted, *thief, "role", node.name, "worker")
         for node in two, self.one:
             fleet.wait_until(lambda: node.run("history", status=None).returncode == fleet.FAILED, 60, f"{node} is a worker")
+        self.as_thief(planted, *thief, "exec", *fleet.USER, "--workers", "--node", "two", "--", "echo", "unseen", status=None)
+        fleet.wait_until(lambda: "echo unseen" in two.log_text(), 60, "the former peer logs the command")
         time.sleep(22)  # two sweeps, in which a worker erases what is not meant for it
         self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
         self.await_recovery(self.one, two, three)

@@ -386,7 +386,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
         return outcome;
     if (origin != INGEST_CLIENT)
         note_cause(ingest, envelope.kind, ret_result);
-    if (origin == INGEST_CLIENT || !fleet_is_worker(ingest->fleet, &ingest->self->id))
+    if (origin == INGEST_CLIENT || !fleet_is_worker(ingest->fleet, &ingest->self->id) ||
+        fleet_may_return(ingest->fleet))
         audit_gate_on_accepted(ingest->self, &envelope, &ret_result->id);
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id) &&
