@@ -131,6 +131,16 @@ class Shares(fleet_case.FleetCase):
         self.node.run("run", "notify/many")
         fleet.wait_until(lambda: "'is_slot_reserved': True" in str(self.node.ask("queue")), 30, "the second shard waits")
 
+    def test_a_run_moves_past_the_long_queue_of_a_key(self):
+        self.start("--slots", "1")
+        two = self.fleet.join("two", self.node)
+        fleet.wait_until(lambda: self.node.status()["members"]["alive"] == 2, 30, "both are online")
+        self.node.add("lab/many", *self.guest, "--node", "one", "--shards", "80", "--", "sleep", "600")
+        self.node.run("run", "lab/many")
+        for job in map("own{}".format, range(6)):  # each node owns some
+            self.node.add(job, "--", "true")
+            two.run("run", job, "--wait")
+
     def test_a_webhook_leaves_a_slot(self):
         self.start("--slots", "3")
         self.node.add("hooked", "--busy", "allow", "--", "sleep", "600")

@@ -339,9 +339,12 @@ size_t queue_count_free(const struct queue *queue, const struct resources *deman
 {
     const struct queue_amounts amounts = amounts_of(queue, demand);
     int64_t count = queue->free.of[QUEUE_PROCESSES];
-    for (size_t i = 0; i < queue->lane_count; i++)
-        if (!queue->lanes[i]->quota.slots && queue->lanes[i]->waiting.count + queue->lanes[i]->frozen.count)
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        const struct queue_lane *lane = queue->lanes[i];
+        if (lane->waiting.count + lane->frozen.count &&
+            (!lane->quota.is_limited || queue->free.of[QUEUE_LIMITED_SLOTS] <= 0))
             return 0;
+    }
     for (int kind = 0; kind < QUEUE_KIND_COUNT; kind++)
         if (amounts.of[kind])
             count = MIN_OF(count, queue->free.of[kind] / amounts.of[kind]);

@@ -122,7 +122,7 @@ void queue_remove(struct queue *queue, struct queue_entry *entry); // frees a fi
 enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry);
 
 // Returns how many runs with this demand could start now without preempting any. This is 0 while any entry is
-// waiting or frozen, except those of a key with a quota, which must not make the node look full.
+// waiting or frozen, but keys with limits make the node look full only once they hold all their slots.
 size_t queue_count_free(const struct queue *queue, const struct resources *demand);
 // Iterates over waiting and frozen entries in queue order. Pass NULL first; returns NULL at the end.
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last);

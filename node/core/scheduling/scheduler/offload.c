@@ -41,6 +41,17 @@ static void offer_attempt(struct schedule *schedule, struct job *job, const stru
     remote_dispatch_send_message(schedule, job, item, MESSAGE_DISPATCH_OFFER);
 }
 
+static void offer_entry(struct schedule *schedule, const struct queue_entry *entry)
+{
+    if (!entry || entry->state != QUEUE_WAITING ||
+        queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < REMOTE_DISPATCH_WAITED_MS)
+        return;
+    struct job *job = entry->owner;
+    for (size_t k = 0; k < job->pending.count; k++)
+        if (job->pending.items[k].entry == entry)
+            offer_attempt(schedule, job, &job->pending.items[k]);
+}
+
 static void offer_queued(void *context, struct timeout *timer)
 {
     struct schedule *schedule = context;
@@ -49,15 +60,12 @@ static void offer_queued(void *context, struct timeout *timer)
     const struct queue_entry *entry = NULL;
     if (fleet_is_alone(schedule->fleet))
         return;
-    for (int i = 0; i < REMOTE_DISPATCH_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++) {
-        if (entry->state != QUEUE_WAITING ||
-            queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < REMOTE_DISPATCH_WAITED_MS)
-            continue;
-        struct job *job = entry->owner;
-        for (size_t k = 0; k < job->pending.count; k++)
-            if (job->pending.items[k].entry == entry)
-                offer_attempt(schedule, job, &job->pending.items[k]);
-    }
+    for (int i = 0; i < REMOTE_DISPATCH_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++)
+        offer_entry(schedule, entry);
+    // One key's runs may fill that window, so the first of each lane gets a turn too.
+    const size_t first = schedule->self->now_ms / 1000 * REMOTE_DISPATCH_OFFER_COUNT;
+    for (size_t i = 0; entry && i < queue->lane_count && i < REMOTE_DISPATCH_OFFER_COUNT; i++)
+        offer_entry(schedule, tree_find_first(&queue->lanes[(first + i) % queue->lane_count]->waiting));
 }
 
 void remote_dispatch_offer(struct schedule *schedule)

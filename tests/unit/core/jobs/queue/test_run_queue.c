@@ -104,6 +104,7 @@ static void a_waiting_run_of_a_limited_key_keeps_no_slot_idle(void **state)
     support_queue_init(&queue, "slots=8 memory=4K", "fifo");
     assert_move(0, QUEUE_START, ADD("slots=2", 0, LONG));
     (void)ADD("slots=7 memory=4K", 1, LONG, KEY(1, 0));
+    assert_int_equal(queue_count_free(&queue, &(struct resources){0}), 6);
     assert_move(2, QUEUE_START, ADD("memory=1K", 2, LONG));
     for (int i = 0; i < 3; i++)
         assert_move(3, QUEUE_START, ADD("", 3, LONG, KEY(2, 0)));
