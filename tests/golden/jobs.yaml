@@ -100,3 +100,6 @@ jobs:
   upstream: {after: keys/files, upstream_files: true, shell: "true"}
   serial: {serial_chain: yes, shell: "true"}
   partly: {attach: jobs.yaml, exclude: ["*.log"], attach_ignored: yes, shell: "true"}
+  staged: {ensure: true, rolling: {batch: 50%, canary: 1}, rollback: yes, shell: "true"}
+  asked: {params: {TARGET: {default: prod, values: [prod, staging], description: where}, TAG: latest}, shell: "true"}
+  listed: {after: keys/files, each: {list: keys/files.items, max: 28}, shell: "true"}
