@@ -50,8 +50,8 @@ struct directory_node {
 };
 
 void directory_node_add(struct directory_node *node, struct directory_record *record);
-// Returns true if the node has been a peer, and another key than the one that admitted it has made it a
-// worker. That key may be a thief's, so the node erases nothing that the fleet would need to recover.
+// Returns true if another key than the one that admitted the node has expelled it, or made a worker of a
+// peer. That key may be a thief's, so nothing is erased that the fleet would need to recover.
 bool directory_node_may_return(const struct directory_node *node);
 // Returns the node's valid admission or node record with this id, or NULL.
 const struct directory_record *directory_node_find_record(const struct directory_node *node,

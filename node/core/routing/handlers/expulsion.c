@@ -38,7 +38,8 @@ void expulsion_notify(struct core *core, struct link *link, const struct node_id
     link->is_closing = true;
 }
 
-// The node's stored address stays, because a checkpoint can make the expulsion void.
+// The node's stored address stays unless the key that admitted it has purged it, because a checkpoint can
+// make the expulsion void.
 static void expel_peer(struct core *core, const struct directory_node *node)
 {
     if (links_is_open(&core->net, &node->id)) {
@@ -47,6 +48,8 @@ static void expel_peer(struct core *core, const struct directory_node *node)
     }
     event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
+    if (node->is_purged && !directory_node_may_return(node))
+        fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
 }
 
