@@ -490,7 +490,7 @@ static void advance_rollout(struct fanout *fanout)
     else if (decision.step == PLAN_NEXT_STAGE)
         claim_batch(fanout, decision.stage_size);
     else if (decision.step >= PLAN_AWAIT_OPERATOR &&
-             (!rollout_awaits_nodes(row_of(fanout)) || rollout->claimed_ms > ended->ended_ms))
+             (!ended || !ended->awaited_total || rollout->claimed_ms > ended->ended_ms))
         await_nodes(fanout);
 }
 

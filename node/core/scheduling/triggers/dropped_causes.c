@@ -168,7 +168,7 @@ uint64_t dropped_maintain(struct schedule *schedule, struct job *job)
             OWN(state, drops) = NULL;
             (void)jobs_set_warning(state, "");
         }
-        if (blackout || is_unwritten(state))
+        if (blackout || (state->drops && is_unwritten(state)))
             next_ms = blackout ? 0 : MIN_OF(next_ms, state->drops->reported_ms + DROPPED_REWRITE_MS);
     }
     return next_ms;
