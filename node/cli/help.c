@@ -222,8 +222,8 @@ __attribute__((weak)) const char *help_commit = "";
 int commands_version(const struct command_line *line)
 {
     (void)line;
-    const char *commit = help_commit[0] ? help_commit : NULL;
-    RESULT_SHOW(json_pack("{s:s, s:s?}", "version", KATYDID_VERSION, "commit", commit),
-                printf("katydid %s (commit %s)\n", KATYDID_VERSION, commit ? commit : "unknown"));
+    const char *commit = help_commit[0] ? help_commit : "unknown";
+    RESULT_SHOW(json_pack("{s:s, s:s}", "version", KATYDID_VERSION, "commit", commit),
+                printf("katydid %s (commit %s)\n", KATYDID_VERSION, commit));
     return COMMAND_DONE;
 }

@@ -256,11 +256,11 @@ class Version(fleet_case.FleetCase):
     def test_the_version_names_the_commit(self):
         node = self.fleet.node("one")
         answer = node.ask("version")
-        self.assertEqual(node.run("version").stdout, f"katydid {answer['version']} (commit {answer['commit'] or 'unknown'})\n")
+        self.assertEqual(node.run("version").stdout, f"katydid {answer['version']} (commit {answer['commit']})\n")
         generated = os.path.join(os.path.dirname(fleet.BINARY), "commit.c")
         needs.file(generated).check()
         with open(generated, encoding="ascii") as file:
-            self.assertEqual(answer["commit"] or "", file.read().split('"')[1])
+            self.assertEqual(answer["commit"], file.read().split('"')[1] or "unknown")
 
 
 class ExitStatus(fleet_case.FleetCase):
