@@ -159,6 +159,11 @@ const struct authority_log_revocation *authority_log_find_revocation(const struc
                                                                      const struct node_id *id);
 // Returns true if the list of a revocation or grant names `record` as still valid.
 bool authority_log_keeps(const struct authority_log_kept *kept, const struct hash *record);
+// Returns true if a revocation of the operator `key` has undone its expulsion or demotion of `node`.
+bool authority_log_restores(const struct authority_log *log, const struct node_id *key,
+                            const struct node_id *node);
+// Returns true if any grant of the operator has no restrictions, so that the key could change nodes.
+bool authority_log_was_unrestricted(const struct authority_log_operator *operator_);
 
 const char *authority_log_outcome_text(int outcome);
 

@@ -309,16 +309,3 @@ struct directory_node directory_node_at(const struct directory_node *node, int64
         then.labels = *labels;
     return then;
 }
-
-bool directory_node_may_return(const struct directory_node *node)
-{
-    const struct directory_record *first = node->admission ? node->admission->invite : node->records,
-                                  *demotion = NULL;
-    for (const struct directory_record *record = node->records; record; record = record->next) {
-        if (record->is_expelling)
-            return !node_id_equal(&record->signer, &first->signer);
-        if (!makes_worker(record))
-            demotion = record->next;
-    }
-    return demotion && !node_id_equal(&demotion->signer, &first->signer);
-}

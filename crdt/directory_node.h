@@ -50,9 +50,7 @@ struct directory_node {
 };
 
 void directory_node_add(struct directory_node *node, struct directory_record *record);
-// Returns true if another key than the one that admitted the node has expelled it, or made a worker of a
-// peer. That key may be a thief's, so nothing is erased that the fleet would need to recover.
-bool directory_node_may_return(const struct directory_node *node);
+
 // Returns the node's valid admission or node record with this id, or NULL.
 const struct directory_record *directory_node_find_record(const struct directory_node *node,
                                                           const struct hash *id);

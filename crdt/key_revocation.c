@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/scope_match.h"
 #include "proto/base/hash_index.h"
 #include "proto/base/sorted_array.h"
 
@@ -59,6 +60,27 @@ bool authority_log_keeps(const struct authority_log_kept *kept, const struct has
         if (!is_listed(kept->items[i], record, kept->count > 1 ? &passed : NULL))
             return false;
     return kept->count > 0;
+}
+
+bool authority_log_restores(const struct authority_log *log, const struct node_id *key,
+                            const struct node_id *node)
+{
+    const struct authority_log_revocation *revocation = authority_log_find_revocation(log, key);
+    for (size_t i = 0; revocation && i < revocation->kept.count; i++) {
+        const struct authority_entry *last = &revocation->kept.items[i]->entry;
+        for (size_t k = 0; k < last->revoke.restored_count; k++)
+            if (node_id_equal(&last->revoke.restored[k], node))
+                return true;
+    }
+    return false;
+}
+
+bool authority_log_was_unrestricted(const struct authority_log_operator *operator_)
+{
+    for (size_t i = 0; i < operator_->grant_count; i++)
+        if (scope_is_unrestricted(&operator_->grants[i].scope))
+            return true;
+    return false;
 }
 
 static void add_list(struct authority_log_kept *kept, const struct authority_log_entry *last)

@@ -190,6 +190,11 @@ static const struct command_option VOTERS[] = {
     {"root", "FILE", .help = "set: the root key", .default_text = "root.key in your key directory"},
 };
 
+static const struct command_option ROLE[] = {
+    {"erase", NULL,
+     .help = "on a former peer: erase its history of changes, and the jobs that are not its own"},
+};
+
 static const struct command_option DEFAULT_USER[] = {
     {"unset", NULL, .help = "go back to the login of whoever adds a job"},
     {"root", "FILE", .help = "the root key, for a change", .default_text = "root.key in your key directory"},
@@ -220,6 +225,9 @@ static const struct command_option KEY[] = {
      .default_text = "1000"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
+    {"restore", "NODE", .help = "revoke: undo the key's expulsion of this node", .is_repeatable = true},
+    {"restore-peer", "NODE", .help = "revoke: the same, and undo its change of this peer to a worker",
+     .is_repeatable = true},
     {"force", NULL,
      .help =
          "revoke: do it on a worker, although the key's jobs and nodes that it does not know become void"},
@@ -320,7 +328,7 @@ static const struct command COMMANDS[] = {
             "add or remove labels on a node", .example = "label gw-1 site=berlin spare-",
             .details = "K=V sets a label and K- removes it. In NODE, * and ? are wildcards."),
     COMMAND("role", commands_role, "NODE peer|worker", 2, 2, "make a node a peer or a worker",
-            .example = "role gw-1 worker",
+            .example = "role gw-1 worker", COMMAND_OPTIONS(ROLE),
             .details =
                 "A worker runs only jobs with --workers or pinned to it, and has no say on other jobs."),
     COMMAND("default-user", commands_default_user, "[NAME]", 0, 1,

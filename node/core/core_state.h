@@ -16,6 +16,7 @@
 #include "node/core/jobs/voting/voter.h"
 #include "node/core/requests/api/api.h"
 #include "node/core/requests/ingest/ingest.h"
+#include "node/core/routing/handlers/recall.h"
 #include "node/core/routing/handlers/stall_detection.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/schedule.h"
@@ -45,6 +46,7 @@ struct core {
     uint64_t fleet_changes;   // changes of the membership and the directory that fleet_pump() has passed on
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
     struct timeout prune_timer, clone_timer;
+    struct recall recall;
     bool is_idle;          // the last complete round found a metered node with nothing in progress
     uint64_t key_validity; // fingerprint of which operator keys are outside their validity period
     struct core_round {

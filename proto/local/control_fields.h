@@ -45,7 +45,7 @@
 // enum control_request_kind says which fields each request uses.
 #define CONTROL_REQUEST_FIELDS(FIELD) \
     FIELD(1200, BOOL, omits_later_rounds, NULL) /* than the one that has `run`, or than `at_ms` */ \
-    FIELD(1, RANGE, kind, NULL, enum control_request_kind, CONTROL_STATUS, CONTROL_CHAIN) \
+    FIELD(1, RANGE, kind, NULL, enum control_request_kind, CONTROL_STATUS, CONTROL_ERASE) \
     FIELD(1300, ROOT, root, NULL, 1301) /* CONTROL_CHAIN */ \
     FIELD(2, JOB, job, NULL) \
     FIELD(3, TEXT, run, NULL) /* a run id or a prefix of one, in hexadecimal, or "" */ \

@@ -354,6 +354,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_EMIT:
     case CONTROL_REJOIN:
     case CONTROL_BACKUP:
+    case CONTROL_ERASE:
         break;
     }
     return false;

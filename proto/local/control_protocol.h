@@ -155,6 +155,7 @@ enum control_request_kind {
     // Since 1.2. Sends a reply.run for the chain run in which `job` has a run with `root`, and then those of
     // its steps, each after its inputs. Takes `follow`. Without a job, only says whether this agent could.
     CONTROL_CHAIN,
+    CONTROL_ERASE, // since 1.2; a former peer erases its audit log and the records outside its view
 };
 
 enum control_step { // what a row of CONTROL_CHAIN stands for

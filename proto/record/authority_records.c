@@ -70,6 +70,7 @@ static const struct codec_field REVOKE_FIELDS[] = {
     CODEC_STAMP(2, struct authority_entry, revoke.stamp),
     CODEC_IDS(3, struct authority_entry, revoke.keep, revoke.keep_count, LIMIT_KEEP_COUNT_MAX),
     CODEC_ANY(4, struct authority_entry, revoke.more),
+    CODEC_IDS(200, struct authority_entry, revoke.restored, revoke.restored_count, LIMIT_KEEP_COUNT_MAX),
 };
 static const struct codec_field VOTERS_FIELDS[] = {
     CODEC_NUMBER(4, struct authority_entry, voters.forced_ms, 0, LIMIT_WALL_MS_MAX),

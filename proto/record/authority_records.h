@@ -86,6 +86,9 @@ struct authority_entry {  // envelope kind 0x02, signed by a root key
         // with its last entry. If that entry is a grant to the same key, nothing is revoked, and the list
         // names the records that stay valid although the grant no longer covers them.
         bool more;
+        // Nodes whose expulsion or demotion `keep` omits on purpose, so an agent that lacks it hides nothing
+        const struct node_id *restored;
+        size_t restored_count; // <= LIMIT_KEEP_COUNT_MAX
     } revoke;
     struct { // AUTHORITY_VOTERS
         const struct node_id *nodes;

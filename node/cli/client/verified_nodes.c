@@ -195,15 +195,7 @@ static int fail_unknown(const struct directory *directory, const char *text)
                         typo_hint(&typo, "`katydid members` lists all nodes").text);
 }
 
-static bool was_unrestricted(const struct authority_log_operator *operator_)
-{
-    for (size_t i = 0; i < operator_->grant_count; i++)
-        if (scope_is_unrestricted(&operator_->grants[i].scope))
-            return true;
-    return false;
-}
-
-// Returns the node's highest mark among the signers whose grant no checkpoint has made void.
+// Returns the node's highest mark among the signers whose changes of it have not been undone.
 static uint64_t find_mark(const struct session *session, enum seen_kind kind,
                           const struct directory_node *node)
 {
@@ -212,7 +204,8 @@ static uint64_t find_mark(const struct session *session, enum seen_kind kind,
     for (size_t i = 0; i < log->operator_count; i++) {
         const uint64_t mark =
             seen_get(session->trust.seen, seen_key_of_node(kind, &node->id, &log->operators[i].id));
-        if (was_unrestricted(&log->operators[i]))
+        if (authority_log_was_unrestricted(&log->operators[i]) &&
+            !authority_log_restores(log, &log->operators[i].id, &node->id))
             highest = MAX_OF(highest, mark);
     }
     return highest;

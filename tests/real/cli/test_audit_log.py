@@ -281,7 +281,11 @@ class History(fleet_case.FleetCase):
         fleet.wait_until(lambda: verified(two) == [True] * 3, 60, "two can verify what it has only heard")
         self.assertEqual(verified(one), [True] * 3)
         two.run("role", "one", "worker")
-        fleet.wait_until(lambda: one.run("history", status=None).returncode == fleet.FAILED, 60, "one is a worker")
+        fleet.wait_until(one.is_worker, 60, "one is a worker")
+        self.assertEqual(changes(one, "old"), expected)  # no key can erase its trail
+        two.run("role", "one", "worker", "--erase", status=fleet.FAILED)
+        one.run("role", "one", "worker", "--erase")
+        one.run("history", status=fleet.FAILED)
         fleet.wait_until(lambda: not any(b"audited" in path.read_bytes() for path in pathlib.Path(one.directory, "net").iterdir()
                                          if path.is_file()), 120, "the worker has erased the history")
         two.run("revert", "old", "2")

@@ -151,6 +151,10 @@ class Node:
         self.run("key", "grant", "-", *scope, stdin=request)
         return path
 
+    def is_worker(self):
+        """Returns true if the node knows itself to be a worker."""
+        return any((row["name"], row["role"]) == (self.name, "worker") for row in self.ask("members", status=None)["items"])
+
     def status(self):
         """Returns the output of `status --json`, even if it reports problems."""
         answer = self.run("--json", "status", status=None)

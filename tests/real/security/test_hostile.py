@@ -130,7 +130,7 @@ class Hostile(three_nodes.ThreeNodeCase):
         self.assertEqual([row for row in rows if row["node"] == "rogue" or row["reason"] == "a lie"], [])
         for node in nodes:
             node.stop()
-            self.assertEqual(stored_about(node, rogue), [], f"{node.name} stores nothing about the rogue")
+            self.assertEqual(stored_about(node, rogue), [f"member/{rogue}"], "only its address stays, in case a thief has purged it")
 
 
 def stored_about(node, other):

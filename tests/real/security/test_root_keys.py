@@ -109,7 +109,7 @@ class RootKeys(Desk):
         for node in two, self.one:
             self.as_thief(planted, *thief, "role", node.name, "worker")
         for node in two, self.one:
-            fleet.wait_until(lambda: node.run("history", status=None).returncode == fleet.FAILED, 60, f"{node} is a worker")
+            fleet.wait_until(node.is_worker, 60, f"{node} is a worker")
         self.as_thief(planted, *thief, "exec", *fleet.USER, "--workers", "--node", "two", "--", "echo", "unseen", status=None)
         fleet.wait_until(lambda: "echo unseen" in two.log_text(), 60, "the former peer logs the command")
         time.sleep(22)  # two sweeps, in which a worker erases what is not meant for it
@@ -117,6 +117,46 @@ class RootKeys(Desk):
         self.await_recovery(self.one, two, three)
         fleet.wait_until(lambda: "reloading all records" in worker.log_text(), 60, "the worker has the checkpoint")
         self.assertIn("echo trail", self.one.run("history", status=None).stdout)
+
+    def lock_out(self, removal, has_effect):
+        """Lets the thief of the first operator key move a worker to a planted peer, and remove both real peers."""
+        two, worker = self.fleet.join("two", self.one), self.fleet.join("worker", self.one, "--worker")
+        stolen, = self.states()
+        anna, planted = ("--operator", self.one.operator("anna")), self.fleet.join("planted", self.one)
+        self.one.run(*anna, "add", "beat", *fleet.USER, "--every", "1s", "--spread", "all", "--workers",
+                     "--shell", f"touch {self.folder}/beat.$KATYDID_NODE")
+        fleet.wait_until(lambda: len(list(pathlib.Path(self.folder).glob("beat.*"))) == 4, 60, "all have the job")
+        self.as_thief(self.one, "exec", *fleet.USER, "--node", "one", "--", "echo", "trail")
+        for node in two, self.one:
+            self.as_thief(planted, *removal(node.name))
+            fleet.wait_until(lambda: has_effect(node), 60, f"{node} is out")
+        self.as_thief(planted, "exec", *fleet.USER, "--node", "worker", "--", "true")
+        planted.kill()
+        self.assertIn("echo trail", self.one.run("history", status=None).stdout)
+        return stolen, anna, two, worker
+
+    def assert_restored(self, anna, two, worker):
+        self.await_recovery(self.one, two)
+        for node in two, worker:
+            fleet.wait_until(lambda: "revoked" in node.run("--json", "key", "list", status=None).stdout, 60, f"{node} is back")
+        self.one.run(*anna, "label", "two", "back=yes")
+        self.one.run(*anna, "exec", *fleet.USER, "--node", "worker", "--", "true")
+        self.assertEqual([node.is_worker() for node in (self.one, two, worker)], [False, False, True])
+
+    @suite.slow
+    def test_expulsions_by_a_stolen_operator_key_are_undone(self):
+        stolen, *rest = self.lock_out(lambda name: ("expel", name, "--purge"),
+                                      lambda node: "finding_expelled" in node.run("--json", "status", status=None).stdout)
+        self.assertIn("--restore one", self.one.run("key", "revoke", stolen).stderr)
+        self.one.run("key", "revoke", stolen, "--restore", "one", "--restore", "two")
+        self.assert_restored(*rest)
+
+    @suite.slow
+    def test_demotions_by_a_stolen_operator_key_are_undone(self):
+        stolen, *rest = self.lock_out(lambda name: ("role", name, "worker"), lambda node: node.is_worker())
+        self.one.run("key", "revoke", stolen, "--force", "--restore-peer", "worker", status=fleet.FAILED)
+        self.one.run("key", "revoke", stolen, "--force", "--restore-peer", "one", "--restore-peer", "two")
+        self.assert_restored(*rest)
 
     def test_owner_who_was_locked_out_by_a_fork_returns(self):
         two = self.fleet.join("two", self.one)

@@ -132,6 +132,8 @@ class WorkerViews(fleet_case.FleetCase):
         peer.run("label", "w", "site=b")
         peer.run("set", "moved", "--node", "peer")
         peer.run("role", "former", "worker")
+        fleet.wait_until(former.is_worker, 60, "the node knows its role")
+        former.run("role", "former", "worker", "--erase")
         self.await_erased(worker, "script", "edit")
         self.await_erased(former, "script", "edit", "data", "control")
         worker.kill_network_process()

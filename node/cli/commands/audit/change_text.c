@@ -459,6 +459,9 @@ void change_text_of_authority(struct session *session, const struct authority_en
         out->action = "key revoke";
         snprintf(out->subject, sizeof out->subject, "%s",
                  holder ? holder->name : print_hex(&revoked, 4).text);
+        if (entry->revoke.restored_count)
+            SAY(out, "undoes its expulsions or demotions");
+        say_nodes(out, session, entry->revoke.restored, entry->revoke.restored_count);
         break;
     case AUTHORITY_VOTERS:
         out->action = "voters";

@@ -30,6 +30,8 @@ struct revocation {
     size_t stop_count;     // number of deletions, pauses and resumes in `keep`
     json_t *nodes;         // names of the nodes that this key admitted, or NULL
     json_t *changed_nodes; // names of those that it has described without an invite, or NULL
+    struct node_id restored[LIMIT_KEEP_COUNT_MAX]; // nodes whose expulsion is not listed
+    size_t restored_count, peer_count;             // nor are the demotions of the first `peer_count`
 };
 
 static void add_node(struct revocation *revocation, struct bytes body)
@@ -40,16 +42,27 @@ static void add_node(struct revocation *revocation, struct bytes body)
         json_array_append_new(revocation->nodes, document_text(admission.name));
 }
 
-static void add_changed_node(struct revocation *revocation, struct bytes body)
+static bool is_undone(const struct revocation *revocation, const struct node_record *record)
+{
+    const struct node_id id = node_id_of(&record->node_key);
+    for (size_t i = 0; i < revocation->restored_count; i++)
+        if (node_id_equal(&revocation->restored[i], &id))
+            return record->is_expelled || (record->is_worker && i < revocation->peer_count);
+    return false;
+}
+
+// Returns false if the node record is to become void.
+static bool add_changed_node(struct revocation *revocation, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct node_record record;
-    if (node_record_decode(body, &arena, &record))
-        return;
+    if (node_record_decode(body, &arena, &record) || is_undone(revocation, &record))
+        return false;
     json_t *names = revocation->changed_nodes;
     json_auto_t *name = document_text(record.name);
     if (!json_equal(name, json_array_get(names, json_array_size(names) - 1))) // they come node by node
         json_array_append(names, name);
+    return true;
 }
 
 // Adds a record (its id followed by its signed bytes) to the list of records that stay valid after the
@@ -62,12 +75,14 @@ static bool keep_record(struct revocation *revocation, struct bytes record)
     if (record.size < HASH_SIZE ||
         envelope_parse(bytes_of(record.data + HASH_SIZE, record.size - HASH_SIZE), &envelope))
         return false;
+    if (envelope.kind == ENVELOPE_NODE && revocation->changed_nodes &&
+        !add_changed_node(revocation, envelope.body))
+        return true;
     struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
     memcpy(kept->b, record.data, sizeof kept->b);
     if (envelope.kind == ENVELOPE_ADMISSION && revocation->nodes)
         add_node(revocation, envelope.body);
-    if (envelope.kind == ENVELOPE_NODE && revocation->changed_nodes)
-        add_changed_node(revocation, envelope.body);
+
     revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
     return true;
 }
@@ -104,19 +119,67 @@ static void end_foreign_list(struct key_root *root, struct session *session)
 static void revocation_sign(const struct revocation *revocation, const struct public_key *key,
                             struct key_root *root, struct session *session, bool precedes_grant)
 {
-    size_t count =
-        MAX_OF((revocation->keep_count + LIMIT_KEEP_COUNT_MAX - 1) / LIMIT_KEEP_COUNT_MAX, (size_t)1);
     end_foreign_list(root, session);
-    for (size_t i = 0; i < count; i++) {
-        size_t first = i * LIMIT_KEEP_COUNT_MAX, left = revocation->keep_count - first;
+    size_t first = 0;
+    for (bool is_last = false; !is_last; first += LIMIT_KEEP_COUNT_MAX) {
+        const size_t left = revocation->keep_count - MIN_OF(first, revocation->keep_count);
+        is_last = left + revocation->restored_count <= LIMIT_KEEP_COUNT_MAX;
         struct authority_entry entry = {.change = AUTHORITY_REVOKE,
                                         .revoke = {.key = *key,
                                                    .stamp = stamp_of_wall_ms(clock_wall_ms()),
-                                                   .keep = revocation->keep ? revocation->keep + first : NULL,
+                                                   .keep = left ? revocation->keep + first : NULL,
                                                    .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
-                                                   .more = precedes_grant || i + 1 < count}};
+                                                   .restored = revocation->restored,
+                                                   .restored_count = is_last ? revocation->restored_count : 0,
+                                                   .more = precedes_grant || !is_last}};
         key_root_sign(root, &entry, session_add(session));
     }
+}
+
+// Adds the nodes of --restore-peer, or else those of --restore.
+static int select_restored(const struct command_line *line, bool as_peer, struct session *session,
+                           struct revocation *revocation)
+{
+    const char *name;
+    for (size_t i = 0; (name = command_line_find_nth(line, as_peer ? "restore-peer" : "restore", i)); i++) {
+        const struct directory_node *node;
+        RETURN_IF_ERROR(nodes_load(session));
+        RETURN_IF_ERROR(nodes_find(session, name, &node));
+        RETURN_IF_ERROR(nodes_check_unique(&session->directory, name, node));
+        if (as_peer && !directory_node_may_admit(node))
+            return print_failure("%s was never a peer; use --restore", name);
+        if (revocation->restored_count == COUNT_OF(revocation->restored))
+            return print_usage("one command restores up to %d nodes; repeat it for the rest",
+                               LIMIT_KEEP_COUNT_MAX);
+        revocation->restored[revocation->restored_count++] = node->id;
+        revocation->peer_count += as_peer;
+    }
+    return COMMAND_DONE;
+}
+
+// Says which records of other keys than `key` still keep the restored nodes out. Returns false if any does.
+static bool check_restored(const struct session *session, const struct revocation *revocation,
+                           const struct node_id *key)
+{
+    bool is_complete = true;
+    for (size_t i = 0; i < revocation->restored_count; i++) {
+        const struct directory_node *node = directory_find(&session->directory, &revocation->restored[i]);
+        const struct directory_record *last = NULL;
+        for (const struct directory_record *at = node->records; at && !(last && last->is_expelling);
+             at = at->next)
+            if (at->kind == ENVELOPE_NODE &&
+                !(node_id_equal(&at->signer, key) && is_undone(revocation, &at->body.node)))
+                last = at;
+        if (last && is_undone(revocation, &last->body.node)) {
+            print_notice(
+                "%s is not restored: the key %s has %s it; if that key was stolen too, repeat this for it",
+                node->name, print_hex(&last->signer, 4).text, last->is_expelling ? "expelled" : "demoted");
+            is_complete = false;
+        } else {
+            print_notice("%s is restored as soon as this node reaches it; see `katydid members`", node->name);
+        }
+    }
+    return is_complete;
 }
 
 // A worker's list would leave out the jobs and nodes that it does not know, and so make them void.
@@ -133,8 +196,9 @@ static void warn_if_expelled(const struct session *session)
 {
     const struct directory_node *own = directory_find(&session->directory, &session->trust.node);
     if (own && own->is_revoked)
-        print_notice(
-            "this node was expelled, so no other node learns of this; repeat it on those that remain");
+        print_notice("this node was expelled, so no other node learns of this; repeat it on those that "
+                     "remain, or with `--restore %s` if this key's thief did that",
+                     own->name);
 }
 
 int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
@@ -555,9 +619,9 @@ static void print_revoked(const struct revoking *revoking)
     print_names("rotate", revoking->rotate,
                 ": the key could read these secrets; change each with `katydid secret set NAME`");
     print_names("admitted", revoking->revocation.nodes, ": they remain in the fleet; see `katydid members`");
-    print_names(
-        "changed", revoking->revocation.changed_nodes,
-        ": the key has added, labelled or expelled these nodes; `katydid expel` any that you do not know");
+    print_names("changed", revoking->revocation.changed_nodes,
+                ": the key has added, labelled or expelled these nodes; `katydid expel` any that you do not "
+                "know, and `--restore NODE` undoes an expulsion");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
 }
@@ -575,22 +639,29 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     if (names_root && root_keys_in_force(&session->trust.log))
         return key_replace(line, false);
     RETURN_IF_ERROR(select_key(line, revoking));
-    if (revoking->is_revoked && !revoking->adopts)
+    RETURN_IF_ERROR(select_restored(line, true, session, &revoking->revocation));
+    RETURN_IF_ERROR(select_restored(line, false, session, &revoking->revocation));
+    // A second revocation narrows the list of the first.
+    const bool signs = !revoking->is_revoked || revoking->revocation.restored_count;
+    if (!signs && !revoking->adopts)
         return key_replace_crafted(line, session, &revoking->id)
                    ? COMMAND_DONE
                    : print_failure("the key of %s is already revoked", revoking->name);
-    if (!revoking->is_revoked && !revoking->is_root)
+    if (signs && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
-    if (!revoking->is_revoked && !command_line_has(line, "force"))
+    if (signs && !command_line_has(line, "force"))
         RETURN_IF_ERROR(check_view(session));
-    warn_if_expelled(session);
+    if (!revoking->revocation.restored_count)
+        warn_if_expelled(session);
     bool is_complete = revoking->is_root; // a root key signs no jobs
     if (!is_complete && revoking->adopts) {
         RETURN_IF_ERROR(open_adopter(line, revoking));
         is_complete = !revoking->is_revoked && adopt_briefly(revoking) && !revoking->has_postponed;
     }
-    if (!revoking->is_revoked)
+    if (signs)
         RETURN_IF_ERROR(put_revocation(revoking));
+    revoking->has_refusal |= !check_restored(session, &revoking->revocation, &revoking->id);
+
     revoking->may_ask = true;
     put_adopted(revoking);
     if (!is_complete) {

@@ -194,6 +194,27 @@ static int check_versions(const struct directory *directory, const struct direct
     return COMMAND_DONE;
 }
 
+static int erase_former_peer(const struct command_line *line, struct session *session)
+{
+    const char *name = command_line_argument(line, 0);
+    RETURN_IF_ERROR(session_open(line, session));
+    RETURN_IF_ERROR(nodes_load(session));
+    const struct directory_node *own = directory_find(&session->directory, &session->trust.node);
+    if (!own || strcmp(own->name, name) != 0 || !own->is_worker)
+        return print_failure(
+            "only a worker's own machine can erase its records; run `katydid role %s worker` on a peer, "
+            "and then this command on %s",
+            name, name);
+    if (client_execute(&session->client, &(struct control_request){.kind = CONTROL_ERASE}) != COMMAND_DONE)
+        return client_end(&session->client);
+    RESULT_SHOW(
+        json_pack("{s:o, s:s}", "node", document_text(name), "role", "worker"),
+        print_line("%s erases its history of changes now, and other nodes' jobs once a peer has their runs; "
+                   "stored runs and output stay",
+                   name));
+    return COMMAND_DONE;
+}
+
 int commands_role(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
@@ -202,6 +223,10 @@ int commands_role(const struct command_line *line)
     const struct directory_node *node;
     if (!is_worker && strcmp(role, "peer") != 0)
         return print_usage("%s: expected peer or worker", role);
+    if (command_line_has(line, "erase"))
+        return is_worker ? erase_former_peer(line, &session)
+                         : print_usage("--erase is only for the role worker");
+
     RETURN_IF_ERROR(nodes_open(line, &session));
     RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
     if (node->is_revoked)
@@ -220,8 +245,9 @@ int commands_role(const struct command_line *line)
     RESULT_SHOW(json_pack("{s:o, s:s}", "node", document_text(node->name), "role", role),
                 print_line("%s is a %s now", node->name, role));
     if (is_worker && !node->is_worker)
-        print_notice("the runs and output that %s stored as a peer stay on its disk; it erases its copy of "
-                     "`katydid history`",
-                     node->name);
+        print_notice(
+            "all that %s stored as a peer stays on its disk; to erase the jobs and the history of changes, "
+            "run `katydid role %s worker --erase` there",
+            node->name, node->name);
     return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &record});
 }

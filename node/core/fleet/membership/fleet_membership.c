@@ -254,12 +254,6 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     return true;
 }
 
-bool fleet_may_return(const struct fleet *fleet)
-{
-    const struct directory_node *self = directory_find(&fleet->self->directory, &fleet->self->id);
-    return self && directory_node_may_return(self);
-}
-
 void fleet_load_member(struct fleet *fleet, struct bytes envelope)
 {
     struct buffer *kept = APPEND(fleet->stored, fleet->stored_count, fleet->stored_capacity);

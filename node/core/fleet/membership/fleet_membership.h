@@ -212,8 +212,7 @@ void fleet_load_member(struct fleet *fleet, struct bytes envelope); // call whil
 // Persists a node's membership record, or deletes it if `record` is empty.
 void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effect_write_class class,
                         struct bytes record);
-// Returns directory_node_may_return() for this node.
-bool fleet_may_return(const struct fleet *fleet);
+
 // Adds addresses at which gossip looks for other nodes, and logs each one that they displace. Call once the
 // node is loaded.
 void fleet_add_seeds(struct fleet *fleet, const struct address *seeds, size_t count);

@@ -108,7 +108,9 @@ void links_forget(struct net *net, struct link *link)
     links->closed = link;
     if (!link->is_test)
         paths_on_closed(net, link);
-    else if (!link->wants_proof)
+    else if (link->errand == LINK_RECALL)
+        return;
+    else if (link->errand == LINK_MESSAGES)
         reachability_on_test_closed(net, link);
     else if (link->stream.state == STREAM_OPEN)
         discovery_on_proof_end(net, &link->dialed, &link->stream.remote);
@@ -125,7 +127,7 @@ void links_close(struct net *net, struct link *link)
     links_forget(net, link);
 }
 
-static struct link *add(struct net *net, uint64_t id, bool initiator, bool wants_proof)
+static struct link *add(struct net *net, uint64_t id, bool initiator, enum link_errand errand)
 {
     struct link *link = base_alloc(1, sizeof *link);
     struct stream_options options = {
@@ -133,9 +135,9 @@ static struct link *add(struct net *net, uint64_t id, bool initiator, bool wants
     memcpy(options.identity.b, net->self->datagram_secret, sizeof options.identity.b);
     random_fill(&net->self->random, options.ephemeral.b, sizeof options.ephemeral.b);
     options.tag[0] = fleet_is_worker(net->fleet, &net->self->id) ? LINKS_WORKER_TAG : 0;
-    options.tag[1] = wants_proof ? LINKS_IDENTIFY_TAG : 0;
+    options.tag[1] = (uint8_t)errand;
     link->id = id;
-    link->wants_proof = wants_proof;
+    link->errand = errand;
     link->is_inbound = !initiator;
     link->opened_ms = link->used_ms = link->message_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
@@ -147,7 +149,7 @@ static struct link *add(struct net *net, uint64_t id, bool initiator, bool wants
 
 struct link *links_add(struct net *net, uint64_t id, bool initiator)
 {
-    return add(net, id, initiator, false);
+    return add(net, id, initiator, LINK_MESSAGES);
 }
 
 void links_touch(struct net *net, struct link *link)
@@ -218,9 +220,10 @@ uint64_t links_next_id(struct net *net)
     return net->links.next_id;
 }
 
-static struct link *open_at(struct net *net, const struct node_id *node, const struct address *address)
+static struct link *open_at(struct net *net, const struct node_id *node, const struct address *address,
+                            enum link_errand errand)
 {
-    struct link *link = add(net, links_next_id(net), true, node_id_is_zero(node));
+    struct link *link = add(net, links_next_id(net), true, errand);
     link->node = *node;
     link->dialed = *address;
     link_table_index(&net->links, link, LINK_BY_NODE);
@@ -239,20 +242,33 @@ bool links_address(const struct net *net, const struct node_id *node, struct add
            fleet_address(net->fleet, node, ret_address);
 }
 
-void links_test(struct net *net, const struct node_id *node, const struct address *address)
+static void open_test(struct net *net, const struct node_id *node, const struct address *address,
+                      enum link_errand errand)
 {
     // Workers get half of the sockets for tests.
     if (net->links.pools[LINK_TESTING].count >= socket_share(net) >> fleet_is_worker(net->fleet, node))
         return;
-    struct link *link = open_at(net, node, address);
+    struct link *link = open_at(net, node, address, errand);
     link->is_test = true;
     link_table_move(&net->links, link, LINK_TESTING);
+}
+
+void links_test(struct net *net, const struct node_id *node, const struct address *address)
+{
+    open_test(net, node, address, LINK_MESSAGES);
+}
+
+void links_recall(struct net *net, const struct node_id *node)
+{
+    struct address address;
+    if (links_address(net, node, &address))
+        open_test(net, node, &address, LINK_RECALL);
 }
 
 struct link *links_dial(struct net *net, const struct node_id *node)
 {
     struct address address;
-    return links_address(net, node, &address) ? open_at(net, node, &address) : NULL;
+    return links_address(net, node, &address) ? open_at(net, node, &address, LINK_MESSAGES) : NULL;
 }
 
 void links_connect(struct net *net, const struct node_id *node, const struct address *address)
@@ -262,7 +278,7 @@ void links_connect(struct net *net, const struct node_id *node, const struct add
         link && (link->is_open || (link->is_connected && address_equal(&link->dialed, address)));
     if (!has_link && !paths_is_busy(net, node) && !fleet_is_out(net->fleet) &&
         directory_find(&net->self->directory, node))
-        (void)open_at(net, node, address);
+        (void)open_at(net, node, address, LINK_MESSAGES);
 }
 
 void links_identify(struct net *net, const struct address *address)
@@ -272,7 +288,7 @@ void links_identify(struct net *net, const struct address *address)
     LINKS_FOR_POOL (link, &net->links, LINK_TESTING)
         if (address_equal(&link->dialed, address))
             return;
-    links_test(net, &(struct node_id){0}, address);
+    open_test(net, &(struct node_id){0}, address, LINK_IDENTIFY);
 }
 
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)

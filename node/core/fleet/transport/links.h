@@ -27,8 +27,13 @@ enum {
     LINKS_SLOW_IDLE_MS = 150 * 1000, // if either end is slow; longer than any keepalive interval
     LINKS_PROBE_DIAL_COUNT_MAX = BOUND(16, 2),
     LINKS_FLOOD_BYTES = 512 * 1024,
-    LINKS_WORKER_TAG = 1,   // first byte of the tag in a worker's handshake, which lets peers go first
-    LINKS_IDENTIFY_TAG = 1, // second byte of the tag in a handshake of links_identify()
+    LINKS_WORKER_TAG = 1, // first byte of the tag in a worker's handshake, which lets peers go first
+};
+
+enum link_errand { // the second byte of the tag in a handshake
+    LINK_MESSAGES,
+    LINK_IDENTIFY, // the caller only asks which node this is (discovery.h)
+    LINK_RECALL,   // the caller only delivers its authority log (handlers/recall.h)
 };
 
 struct link {
@@ -50,8 +55,8 @@ struct link {
     bool is_kept;     // the link is needed while it is idle, and gets keepalives
     bool is_shared;   // the link has carried something else than queries of this node and their replies
     bool is_test, has_passed; // the link only tests whether the node can be dialled (reachability.h)
-    bool wants_proof;         // the caller only asks which node this is (discovery.h)
-    size_t proof_size;        // bytes that have arrived in answer to that question
+    enum link_errand errand;
+    size_t proof_size; // bytes that have arrived for LINK_IDENTIFY or LINK_RECALL
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none
     uint64_t message_ms;     // time of the last message in either direction, not counting keepalives
@@ -124,6 +129,8 @@ void links_touch(struct net *net, struct link *link); // records that the link i
 // Gets the address at which the node is dialled. Returns false if its address or key is unknown.
 bool links_address(const struct net *net, const struct node_id *node, struct address *ret_address);
 struct link *links_dial(struct net *net, const struct node_id *node); // NULL if links_address() fails
+// Dials `node` for LINK_RECALL. Does nothing without an address, or if too many tests are in progress.
+void links_recall(struct net *net, const struct node_id *node);
 // Dials only to see whether `node` answers. Does nothing if too many tests are in progress.
 void links_test(struct net *net, const struct node_id *node, const struct address *address);
 

@@ -102,7 +102,8 @@ static bool may_pull_from(const struct audit_log *log, const struct node_id *nod
 {
     const struct self *self = log->net->self;
     const struct fleet *fleet = log->net->fleet;
-    if (fleet_is_worker(fleet, node) || node_id_equal(node, &self->id) || fleet_is_offline(fleet, node))
+    if (fleet_is_worker(fleet, &self->id) || fleet_is_worker(fleet, node) || node_id_equal(node, &self->id) ||
+        fleet_is_offline(fleet, node))
         return false;
     const struct features *features = fleet_features(fleet, node);
     const bool is_metered = self->profile == PROFILE_METERED || fleet_profile(fleet, node) == PROFILE_METERED;
@@ -184,20 +185,34 @@ const struct node_id *audit_log_find_silent(const struct audit_log *log)
 void audit_log_follow_role(struct audit_log *log)
 {
     struct self *self = log->net->self;
-    const bool is_peer = !fleet_is_worker(log->net->fleet, &self->id), has_changed = is_peer != log->is_kept;
-    log->is_kept = is_peer;
-    if (!is_peer && fleet_may_return(log->net->fleet))
-        return; // or a key could erase its trail with `role`
-    if (has_changed)
-        outbox_write_meta(&self->outbox, AUDIT_META, bytes_of("1", is_peer));
-    if (has_changed && !is_peer)
-        outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
-    if (is_peer && (has_changed || !timer_is_running(&log->timer))) {
+    const struct directory_node *own = directory_find(&self->directory, &self->id);
+    const bool begins = own && !own->is_worker && !log->is_kept;
+    if (begins)
+        outbox_write_meta(&self->outbox, AUDIT_META, bytes_of_text("1"));
+    log->is_kept |= begins;
+    if (begins || (log->is_kept && !timer_is_running(&log->timer))) {
         log->turn = self->id;
         // Many peers have many copies, and enough to do when they start together.
-        plan(log, MAX_OF((uint64_t)(has_changed ? FIRST_ROUND_MS : RESTART_ROUND_MS),
+        plan(log, MAX_OF((uint64_t)(begins ? FIRST_ROUND_MS : RESTART_ROUND_MS),
                          (uint64_t)self->directory.peers.count * 1000));
     }
+}
+
+void audit_log_erase(struct audit_log *log, uint64_t client)
+{
+    struct self *self = log->net->self;
+    if (!fleet_is_worker(log->net->fleet, &self->id)) {
+        reply_last(log, client, 1, "this node is a peer, and needs its records; make it a worker first");
+        return;
+    }
+    if (log->is_kept) {
+        outbox_notice(&self->outbox, EFFECT_INFO,
+                      "audit: erasing the history at the request of this node's owner");
+        outbox_write_meta(&self->outbox, AUDIT_META, bytes_of_text(""));
+        outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
+    }
+    log->is_kept = false;
+    reply_last(log, client, 0, "");
 }
 
 // An entry needs no permission: what a stolen key has done belongs in the log too.

@@ -2,7 +2,8 @@
 //
 // A peer logs each record that it stores, so it lacks only those that were replaced before they reached it.
 // It pulls these from other peers by anti-entropy: when it becomes a peer, a few times a day, and when a
-// client asks. Workers keep no log.
+// client asks. Workers keep no log. A former peer keeps it, and all jobs, until the machine's owner erases
+// them: if a signed record could do that, a stolen key could erase its trail.
 #ifndef NODE_CORE_JOBS_REPLICATION_AUDIT_LOG_H
 #define NODE_CORE_JOBS_REPLICATION_AUDIT_LOG_H
 
@@ -12,9 +13,9 @@
 
 struct audit_log {
     struct net *net;
-    bool is_kept;            // AUDIT_META is set
-    struct node_id partner;  // of the present or last pull
-    struct node_id turn;     // the last partner that was chosen from the ring
+    bool is_kept;           // AUDIT_META is set: this node is a peer, or a former one that has erased nothing
+    struct node_id partner; // of the present or last pull
+    struct node_id turn;    // the last partner that was chosen from the ring
     struct audit_key cursor; // how far that has come
     size_t pull_count;       // left in this round, including the present one; 0 between rounds
     size_t page_count;       // of the present pull
@@ -28,7 +29,8 @@ struct audit_log {
 };
 
 void audit_log_deinit(struct audit_log *log);
-void audit_log_follow_role(struct audit_log *log); // call when the directory has changed
+void audit_log_follow_role(struct audit_log *log);            // call when the directory has changed
+void audit_log_erase(struct audit_log *log, uint64_t client); // CONTROL_ERASE
 // Returns the online peer from which several pulls in a row have failed, or NULL.
 const struct node_id *audit_log_find_silent(const struct audit_log *log);
 void audit_log_on_request(struct audit_log *log, uint64_t client,

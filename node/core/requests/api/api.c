@@ -35,6 +35,12 @@ static void start_audit(struct api *api, uint64_t client, const struct control_r
     audit_log_on_request(&api->ledger->audit, client, request);
 }
 
+static void start_erase(struct api *api, uint64_t client, const struct control_request *request)
+{
+    (void)request;
+    audit_log_erase(&api->ledger->audit, client);
+}
+
 static void start_content(struct api *api, uint64_t client, const struct control_request *request)
 {
     content_clients_on_request(&api->ledger->contents, client, request);
@@ -71,6 +77,7 @@ static const struct {
     [CONTROL_DATA] = {api_data, api_data_done},
     [CONTROL_CONTENT] = {start_content, NULL},
     [CONTROL_AUDIT] = {start_audit, NULL},
+    [CONTROL_ERASE] = {start_erase, NULL},
     [CONTROL_BACKUP] = {api_backup, NULL},
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},

@@ -19,6 +19,7 @@
 #include "node/core/fleet/transport/table_sync.h"
 #include "node/core/jobs/causes/custom_events.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/run/ledger_flush.h"
 #include "node/core/requests/ingest/audit_gate.h"
 #include "node/core/requests/ingest/job_compile.h"
@@ -117,16 +118,25 @@ static struct record_id ingest_id(const struct ingest *ingest, const struct enve
 
 enum { RELOAD_DELAY_MS = 3000 }; // leaves time to answer the operator and to pass the checkpoint on
 
-// Restarts the process after a checkpoint has taken entries back. Every module treats revocations and
+// Restarts the process after entries or node records were taken back. Every module treats revocations and
 // expulsions as final, and the records that they had barred are only on disk.
 static void reload(void *context, struct timeout *timer)
 {
     struct ingest *ingest = context;
     (void)timer;
     outbox_notice(&ingest->self->outbox, EFFECT_WARNING,
-                  "the recovery key has made entries of the authority log void; reloading all records");
+                  "a root key has undone changes of keys or nodes; reloading all records");
     ledger_flush(ingest->runs);
     outbox_restart(&ingest->self->outbox);
+}
+
+// Counts the expulsions, and the demotions of peers.
+static size_t count_removals(const struct directory *directory)
+{
+    size_t count = directory->expelled_count;
+    for (const struct directory_node *node = NULL; (node = directory_next_peer(directory, node));)
+        count += node->is_worker;
+    return count;
 }
 
 static int add_authority(struct ingest *ingest, const struct envelope *envelope, struct ingest_result *result)
@@ -140,14 +150,16 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
         return INGEST_SIGNER_UNKNOWN;
     if (outcome && outcome != AUTHORITY_LOG_FORK)
         return refuse(result, authority_log_outcome_text(outcome));
-    if (ingest->self->is_loaded && rewind_count != ingest->self->authority.rewind_count)
+    const size_t removal_count = count_removals(&ingest->self->directory);
+    directory_recheck(&ingest->self->directory, &ingest->self->authority);
+    if (ingest->self->is_loaded && (rewind_count != ingest->self->authority.rewind_count ||
+                                    count_removals(&ingest->self->directory) < removal_count))
         timer_start(&ingest->net->timers, &ingest->reload_timer, ingest->self->now_ms + RELOAD_DELAY_MS,
                     reload, ingest);
     if (ingest->self->is_loaded && outcome == AUTHORITY_LOG_FORK)
         outbox_notice(&ingest->self->outbox, EFFECT_ERROR,
                       "the authority log has forked: the root key signed two entries with the same number");
     result->id = ingest_id(ingest, envelope);
-    directory_recheck(&ingest->self->directory, &ingest->self->authority);
     table_recheck(&ingest->self->table, &ingest->self->authority);
     custom_events_recheck(ingest->sources);
     takeover_recheck(ingest->takeovers);
@@ -387,7 +399,7 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     if (origin != INGEST_CLIENT)
         note_cause(ingest, envelope.kind, ret_result);
     if (origin == INGEST_CLIENT || !fleet_is_worker(ingest->fleet, &ingest->self->id) ||
-        fleet_may_return(ingest->fleet))
+        ingest->ledger->audit.is_kept)
         audit_gate_on_accepted(ingest->self, &envelope, &ret_result->id);
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id) &&
@@ -568,14 +580,22 @@ static bool is_introduction(const struct ingest *ingest, struct bytes record)
            envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
 }
 
-void ingest_peer_checkpoint(struct ingest *ingest, struct bytes payload)
+bool ingest_peer_authority(struct ingest *ingest, struct bytes payload)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    if (!message_list_decode(payload, &arena, &list))
-        for (size_t i = 0; i < list.count; i++)
-            if (list.items[i].size && list.items[i].data[0] == ENVELOPE_AUTHORITY)
-                ingest_peer_record(ingest, &(struct node_id){{0}}, list.items[i]);
+    if (message_list_decode(payload, &arena, &list))
+        return false;
+    for (size_t i = 0; i < list.count; i++) {
+        if (!list.items[i].size || list.items[i].data[0] != ENVELOPE_AUTHORITY)
+            continue;
+        const int outcome = add_from_peer(ingest, &(struct node_id){{0}}, list.items[i], true);
+        if (outcome == 0)
+            apply_and_retry(ingest);
+        else if (outcome != INGEST_KNOWN)
+            return false;
+    }
+    return true;
 }
 
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)

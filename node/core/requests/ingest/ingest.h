@@ -28,7 +28,7 @@ struct ingest {
     struct held_records held;
     struct refused_records refused;
     struct timeout sweep_timer;  // of ingest/withdrawals.c
-    struct timeout reload_timer; // after a checkpoint has made authority entries void
+    struct timeout reload_timer; // after revocations, expulsions or demotions were undone
 
     struct node_metrics report;
     struct peer_query_incoming *queries; // owned
@@ -54,6 +54,7 @@ void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struc
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Ingests the membership proof that an unknown node presents, as the caller or as the listener.
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload);
-void ingest_peer_checkpoint(struct ingest *ingest, struct bytes payload); // only its authority entries
+// Ingests only the authority entries of the list. Stops and returns false at one that the log does not take.
+bool ingest_peer_authority(struct ingest *ingest, struct bytes payload);
 
 #endif

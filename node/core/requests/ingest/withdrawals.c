@@ -120,7 +120,7 @@ static void sweep(void *context, struct timeout *timer)
     if (!is_attached(ingest))
         return;
     const size_t record_count = count_records(ingest->self);
-    const bool keeps_all = fleet_may_return(ingest->fleet);
+    const bool keeps_all = ingest->ledger->audit.is_kept; // a former peer
     if (keeps_all || !delete_jobs(ingest))
         timer_start_lazy(&ingest->self->timers, timer, ingest->self->now_ms + SWEEP_MS, sweep, ingest);
     if (!keeps_all)

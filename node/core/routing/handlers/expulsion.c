@@ -38,8 +38,7 @@ void expulsion_notify(struct core *core, struct link *link, const struct node_id
     link->is_closing = true;
 }
 
-// The node's stored address stays unless the key that admitted it has purged it, because a checkpoint can
-// make the expulsion void.
+// The node's stored address stays, because the expulsion may be a thief's, and become void.
 static void expel_peer(struct core *core, const struct directory_node *node)
 {
     if (links_is_open(&core->net, &node->id)) {
@@ -48,8 +47,6 @@ static void expel_peer(struct core *core, const struct directory_node *node)
     }
     event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
-    if (node->is_purged && !directory_node_may_return(node))
-        fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
 }
 
@@ -96,23 +93,4 @@ void expulsion_update(struct core *core)
     takeover_recheck(&core->takeovers);
     if (!core->self.is_expelled && fleet_is_expelled(&core->fleet, &core->self.id))
         expel_self(core);
-}
-
-void expulsion_recall_worker(struct core *core)
-{
-    enum { ROUND_S_MIN = 16 };
-    const struct self *self = &core->self;
-    bool has_void = false;
-    for (size_t i = 0; self->authority.checkpoint && i < self->authority.entry_count; i++)
-        has_void |= self->authority.entries[i]->is_void;
-    if (!has_void || fleet_is_worker(&core->fleet, &self->id))
-        return;
-    uint64_t turn = self->now_ms / 1000 % MAX_OF(self->directory.nodes.count, (size_t)ROUND_S_MIN);
-    const struct directory_node *node = directory_next(&self->directory, NULL);
-    while (node && turn--)
-        node = directory_next(&self->directory, node);
-    struct address address;
-    if (node && node->is_worker && !node->is_revoked && !fleet_is_counted(&core->fleet, &node->id) &&
-        links_address(&core->net, &node->id, &address))
-        links_connect(&core->net, &node->id, &address);
 }

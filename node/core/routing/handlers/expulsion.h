@@ -19,9 +19,7 @@ struct node_id;
 bool expulsion_bars(const struct core *core, const struct link *link);
 // Applies any new expulsions, and closes the links that are barred. Called when the directory has changed.
 void expulsion_update(struct core *core);
-// Call once a second. After a stolen root key was replaced, dials the offline workers in turn, because the
-// thief may have turned them away from this peer, and only a hello brings them the checkpoint.
-void expulsion_recall_worker(struct core *core);
+
 // Sends an expelled node that has connected the proof of its expulsion, then closes the link.
 void expulsion_notify(struct core *core, struct link *link, const struct node_id *id);
 

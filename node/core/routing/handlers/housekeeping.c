@@ -16,7 +16,7 @@
 #include "node/core/requests/ingest/job_compile.h"
 #include "node/core/requests/ingest/late_claims.h"
 #include "node/core/requests/reconcile/reconciler.h"
-#include "node/core/routing/handlers/expulsion.h"
+#include "node/core/routing/handlers/recall.h"
 #include "node/core/routing/handlers/stall_detection.h"
 #include "node/core/scheduling/alerts/health_report.h"
 #include "node/core/scheduling/alerts/quiet_jobs.h"
@@ -233,7 +233,7 @@ static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     stall_detection_tick(core);
-    expulsion_recall_worker(core);
+    recall_tick(&core->recall, &core->net);
     table_shares_pass_second(&core->self.table.shares, &core->self.authority, !core->round.is_open);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);

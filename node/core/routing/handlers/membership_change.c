@@ -229,9 +229,9 @@ static void member_changed(struct core *core, const struct node_id *id)
     announce_change(core);
     view_sync_on_member(&core->net, id);
     if (!member && fleet_is_stranger(&core->fleet, id)) {
-        // A checkpoint that makes a demotion void must be able to travel either way.
-        if (!fleet_may_return(&core->fleet) &&
-            !directory_node_may_return(directory_find(&core->self.directory, id)))
+        // A demotion can become void, and the two nodes must then find each other.
+        if (!core->ledger.audit.is_kept &&
+            !directory_node_may_admit(directory_find(&core->self.directory, id)))
             fleet_write_member(&core->fleet, id, EFFECT_WRITE_MAY, (struct bytes){0});
         links_drop(core, id);
     }

@@ -410,27 +410,34 @@ static void send_proof_record(struct link *link, struct bytes record)
     (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body)); // the caller reports a bad proof
 }
 
+static void send_authority(const struct authority_log *log, struct link *link)
+{
+    for (size_t i = 0; i < log->entry_count; i++)
+        if (!log->entries[i]->is_void)
+            send_proof_record(link, buffer_view(&log->entries[i]->envelope));
+}
+
 // Sends the records that prove this node's membership to a caller that does not know it. The authority log
 // comes first, because the caller may not know the operators who signed them either.
 static void send_proof(struct core *core, struct link *link)
 {
-    const struct authority_log *log = &core->self.authority;
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
-    for (size_t i = 0; i < log->entry_count; i++)
-        if (!log->entries[i]->is_void)
-            send_proof_record(link, buffer_view(&log->entries[i]->envelope));
+    send_authority(&core->self.authority, link);
     directory_prove(&core->self.directory, &core->self.id, &proof);
     for (size_t i = 0; i < proof.count; i++)
         send_proof_record(
             link, directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i])));
 }
 
-// Handles a frame from a listener that was asked for its proof. Returns false to close the link.
+// Handles a frame from a listener that was asked for its proof, or of a recall. Returns false to close the
+// link.
 static bool receive_proof(struct core *core, struct link *link, const struct stream_event *event)
 {
     link->proof_size += 1 + event->payload.size;
     if (event->type != MESSAGE_RECORDS || link->proof_size > DISCOVERY_PROOF_SIZE_MAX)
         return false;
+    if (link->errand == LINK_RECALL)
+        return ingest_peer_authority(&core->ingest, event->payload);
     ingest_peer_introduction(&core->ingest, event->payload);
     return true;
 }
@@ -442,7 +449,7 @@ static bool identify_listener(struct core *core, struct link *link, const struct
     if (links_is_relayed(link) || find_with_key(core, &core->self.id, remote) ||
         !discovery_on_key(&core->net, &link->dialed, remote))
         return false;
-    if (link->wants_proof)
+    if (link->errand == LINK_IDENTIFY)
         return send_hello(core, link);
     links_identify(&core->net, &link->dialed);
     return false;
@@ -457,6 +464,8 @@ static bool confirm_outgoing(struct core *core, struct link *link, const struct 
     if (node->is_revoked)
         return false;
     link->has_passed = true;
+    if (link->errand == LINK_RECALL && send_hello(core, link))
+        send_authority(&core->self.authority, link);
     if (link->is_test || !send_hello(core, link))
         return false;
     finish_open(core, link, &node->id);
@@ -472,8 +481,8 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
         (links_is_relayed(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
     // A checkpoint can make void what this node knows of roles and expulsions, so it comes first.
-    ingest_peer_checkpoint(&core->ingest, caller.records);
-    if (link->wants_proof && fleet_is_worker(&core->fleet, &core->self.id))
+    (void)ingest_peer_authority(&core->ingest, caller.records);
+    if (link->errand == LINK_IDENTIFY && fleet_is_worker(&core->fleet, &core->self.id))
         return false; // workers must not learn of each other
     const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
     if (!node || node->is_revoked || core->self.is_expelled) {
@@ -482,6 +491,8 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
     }
     if (!node || !link_hello_verify(&caller, stream_hash(&link->stream), &node->key))
         return false;
+    if (link->errand == LINK_RECALL)
+        return true; // the link stays within the limits of a handshake
     if (node->is_revoked) {
         expulsion_notify(core, link, &node->id);
         return true;
@@ -489,7 +500,7 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
     if (fleet_is_stranger(&core->fleet, &node->id) ||
         (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id)))
         return false;
-    if (link->wants_proof) {
+    if (link->errand == LINK_IDENTIFY) {
         send_proof(core, link);
         return false;
     }
@@ -539,7 +550,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
             return event->purpose == STREAM_PEER && stream_accept(&link->stream) == 0;
         if (event->purpose != STREAM_PEER)
             return join_server_accept(&core->ingest, link, event->tag);
-        link->wants_proof = event->tag[1] == LINKS_IDENTIFY_TAG;
+        link->errand = event->tag[1] <= LINK_RECALL ? (enum link_errand)event->tag[1] : LINK_MESSAGES;
         return connection_limit_called(&core->net, link, event->tag[0] == LINKS_WORKER_TAG);
     case STREAM_EVENT_ANSWERED:
         return confirm_outgoing(core, link, &event->remote);
@@ -554,7 +565,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
         links_touch(&core->net, link);
         if (link->is_joining)
             return join_server_frame(&core->ingest, link, event->type, event->payload);
-        if (link->wants_proof)
+        if (link->errand != LINK_MESSAGES)
             return receive_proof(core, link, event);
         if (receive_message(core, link, event->type, event->payload))
             return true;

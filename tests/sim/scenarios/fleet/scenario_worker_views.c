@@ -209,7 +209,13 @@ static void labels_selectors_and_roles_bring_and_remove_jobs(void **state)
             scenario_relabel(sim->nodes[0], node, is_worker, is_selected ? SITE : NUMBER_4);
         else
             define(sim, job);
-        sim_run(sim, MINUTES(1));
+        sim_run(sim, 20000);
+        if (step == 3) { // the former peer keeps all until its owner agrees
+            assert_true(holds(node, "peers"));
+            sim_answer_free(sim_client_request(
+                sim, node, &(struct control_request){.kind = CONTROL_ERASE, .job = "", .run = ""}));
+        }
+        sim_run(sim, 40000);
         assert_int_equal(starts_on(sim, "site", SPY), step / 2 + 1);
         assert_int_equal(holds(node, "site"), is_selected);
         assert_int_equal(holds(node, "peers"), !is_worker);
