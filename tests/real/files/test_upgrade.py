@@ -208,6 +208,13 @@ class Upgrade(fleet_case.FleetCase):
         wait_until(lambda: len(one.ended("katydid/upgrade", "ok")) == 2, 120, "both have run the job")
         self.assertEqual((version_of(late), marks.read_text(), one.status()["problems"]), (NEW, "one\nlate\n", []))
 
+    def test_rollback_leaves_a_node_of_1_1_alone_also_after_a_success(self):
+        one, folder = self.fleet.first_node("one", released.binary("1.1.0")), self.release()
+        two = self.fleet.join("two", one, binary=f"{folder}/{OWN}")
+        self.await_fleet(two)
+        two.run("upgrade", folder, "--rollback", status=fleet.PARTIAL)
+        two.run("show", "katydid/upgrade", status=fleet.NOT_FOUND)
+
     def test_a_later_node_that_1_1_has_upgraded_before_is_reported(self):
         one = self.fleet.first_node("one", old := released.binary("1.1.0"))
         one.binary = fleet.BINARY

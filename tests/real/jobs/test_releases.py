@@ -266,6 +266,7 @@ class MixedFleets(fleet_case.FleetCase):
         self.fleet.join("old", peer, binary=old)
         self.add_service(peer, first_replica, binary_of_a=old)
         peer.run("set", self.job, "--wait", status=fleet.PARTIAL)
+        peer.run("apply", "-", "--wait", "--take-over", stdin=peer.run("export").stdout, status=fleet.PARTIAL)
         self.edit_twice(peer)
         self.assertEqual([self.starts("a"), self.starts("b")], [["1", "2"], ["1", "bad", "1", "2"]])
 

@@ -349,7 +349,7 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         definition.files.attached = upgrade->ref;
         origin.content = upgrade->attached;
         nodes.awaits_silent = true;
-        report.becomes_wanted = upgrade->attached.size && !nodes.is_listed && !definition.node[0];
+        report.becomes_wanted = upgrade->becomes_wanted;
         nodes.excuse = upgrade->excuse;
         nodes.excuse_context = upgrade->context;
     }

@@ -15,6 +15,7 @@ struct exec_upgrade { // what makes the command an upgrade
     struct bytes attached;
     struct content_ref ref; // of `attached`
     exec_excuse *excuse;
+    bool becomes_wanted; // after a success (fleet/upgrade_wanted.h)
     // Called when the command has ended, also after Ctrl-C or a lost connection. Returns a command_status.
     int (*on_ended)(const struct exec_upgrade *upgrade, struct session *session, const struct definition *run,
                     const struct exec_nodes *nodes);

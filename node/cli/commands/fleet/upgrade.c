@@ -27,11 +27,14 @@ enum { HEAD_COUNT = 4, CHECK_MS_MAX = HOT_UPGRADE_TRIAL_MS / 2 };
 
 #define OWN_OPTIONS "check,check-within,rollback" // `exec` would take these for those of a job
 
+static const char CANNOT_GO_BACK[] =
+    "it could not go back to a version before 1.2; upgrade it without --rollback";
+
 struct release {
     const char *folder;
     const char *check;    // or NULL
     const char *sum_list; // for UPGRADE_STEP_SUMS
-    bool rolls_back, must_undo;
+    bool rolls_back, must_undo, becomes_wanted;
     char job[NAME_JOB_SIZE]; // of the upgrade that is undone
     char time[INSTANT_TEXT_SIZE];
     struct arena arena;
@@ -101,7 +104,7 @@ static const char *excuse(const void *context, const struct control_member *memb
     const enum features_platform platform = features_get_platform(&member->features);
     if (release->rolls_back && !member->has_unknown_features &&
         !features_has(&member->features, FEATURES_ROLLOUTS))
-        return "it could not go back to a version before 1.2; upgrade it without --rollback";
+        return CANNOT_GO_BACK;
     if (member->has_unknown_features || release->has_binary[platform])
         return NULL;
     return features_has(&member->features, FEATURES_FILES)
@@ -135,9 +138,7 @@ static struct command_line line_for_exec(const struct command_line *line, const 
         if (!command_line_has(line, DEFAULTS[i][0] + 2) && !name_is_listed(DEFAULTS[i][0] + 2, omitted))
             exec_add_option(&exec, DEFAULTS[i][0], DEFAULTS[i][1], &release->arena);
     // Where no wanted version will follow, the run itself waits for offline nodes.
-    if (!command_line_has(line, "within") &&
-        (release->must_undo || command_line_has(line, "node") ||
-         node_selection_strip(line, &release->arena).value_count < line->value_count))
+    if (!command_line_has(line, "within") && (release->must_undo || !release->becomes_wanted))
         exec_add_option(&exec, "--within", "7d", &release->arena);
     instant_print(clock_wall_ms(), release->time);
     add_variable(&exec, UPGRADE_STEP_SUMS, release->sum_list, &release->arena);
@@ -167,10 +168,17 @@ static int on_ended(const struct exec_upgrade *upgrade, struct session *session,
     struct release *release = upgrade->context;
     release->must_undo = release->rolls_back && upgrade_wanted_judge(run, nodes) == PLAN_STOP &&
                          exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_OFFLINE) > 0;
-    if (!release->must_undo)
-        return upgrade_wanted_update(upgrade, session, run, nodes);
-    memcpy(release->job, nodes->job, sizeof release->job);
-    return COMMAND_DONE;
+    if (release->must_undo) {
+        memcpy(release->job, nodes->job, sizeof release->job);
+        return COMMAND_DONE;
+    }
+    for (size_t i = 0; release->becomes_wanted && i < nodes->count; i++)
+        if (nodes->items[i].excuse == CANNOT_GO_BACK) // a wanted version would reach those all at once
+            return print_status(COMMAND_PARTIAL,
+                                "nodes before 1.2, like %s, and those that return or join keep their "
+                                "version until you repeat this without --rollback",
+                                nodes->items[i].name);
+    return upgrade_wanted_update(upgrade, session, run, nodes);
 }
 
 // `status` reports the stopped upgrade until it is cancelled, so that waits until all nodes are back.
@@ -220,7 +228,11 @@ int commands_upgrade(const struct command_line *line)
         return print_failure("%s is not a folder with binaries named like katydid-amd64 or katydid-arm64",
                              release.folder);
     const struct bytes content = buffer_view(&release.content);
-    const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, on_ended, &release};
+    // Only a transient job can have patterns, and a try on one node must not replace the fleet's version.
+    release.becomes_wanted = !command_line_has(line, "node") &&
+                             node_selection_strip(line, &release.arena).value_count == line->value_count;
+    const struct exec_upgrade upgrade = {
+        content, content_ref_of(content), excuse, release.becomes_wanted, on_ended, &release};
     const struct print_text hash = print_hex(&upgrade.ref.hash, HASH_SIZE),
                             size = print_format("%zu", content.size);
     release.words[2] = hash.text;

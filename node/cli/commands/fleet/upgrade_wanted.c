@@ -70,9 +70,7 @@ static int put_job(struct session *session, struct definition job, struct bytes 
 int upgrade_wanted_update(const struct exec_upgrade *upgrade, struct session *session,
                           const struct definition *run, const struct exec_nodes *nodes)
 {
-    // Only a transient job can have such selectors, and a try on one node must not replace the fleet's
-    // version.
-    if (nodes->is_listed || run->selector_count || run->node[0])
+    if (!upgrade->becomes_wanted)
         return print_status(COMMAND_DONE, NOT_KEPT "that needs an upgrade without --node, patterns and !=");
     if (upgrade_wanted_judge(run, nodes) != PLAN_DONE || nodes->is_cancelled ||
         reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))

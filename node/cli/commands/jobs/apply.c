@@ -596,11 +596,14 @@ static void notice_active(const struct plan *plan, size_t unchecked_count)
 static int await_rollouts(struct plan *plan, json_t *document)
 {
     int status = COMMAND_DONE;
-    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
-        if (definition_has_releases(&step->wanted->definition) &&
-            rollout_view_wait(&plan->session, step->job, step->wanted->definition.release, document) !=
-                COMMAND_DONE)
-            status = COMMAND_FAILED;
+    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++) {
+        const struct definition *job = &step->wanted->definition;
+        const int outcome = definition_has_releases(job)
+                                ? rollout_view_wait(&plan->session, step->job, job->release, document)
+                                : COMMAND_DONE;
+        if (outcome != COMMAND_DONE && status != COMMAND_FAILED)
+            status = outcome == COMMAND_PARTIAL ? outcome : COMMAND_FAILED;
+    }
     return status;
 }
 
