@@ -152,6 +152,7 @@ const struct table_run_request *table_find_run_request(const struct table *table
 bool table_run_request_is_denied(const struct table_run_request *request);
 // Returns true if a request that has neither expired nor been cancelled asks for the same round of the same
 // run, on one of the same nodes. The history cannot tell, because it shows a retry only from its claim on.
+// This spares the user a skipped round. The executor catches the duplicates that it misses.
 bool table_has_same_retry(const struct table *table, const struct run_request *request, int64_t wall_ms);
 
 // Pops the next job or secret that has changed (or was deleted), or returns NULL. Several changes are

@@ -178,10 +178,7 @@ struct hash table_digest(const struct table *table)
 static bool is_same_retry(const struct run_request *a, const struct run_request *b)
 {
     const struct ledger_round *x = &a->root.round, *y = &b->root.round;
-    if (a->incarnation != b->incarnation || x->number != y->number || x->trigger != y->trigger)
-        return false;
-    if (x->time_ms != y->time_ms || x->schedule_version != y->schedule_version ||
-        !hash_equal(&x->cause, &y->cause))
+    if (a->incarnation != b->incarnation || x->number != y->number || !ledger_round_has_same_run(x, y))
         return false;
     for (size_t i = 0; i < a->target_count; i++)
         if (node_id_is_among(&a->targets[i], b->targets, b->target_count))

@@ -317,6 +317,7 @@
         "{ok:number} ok[, {failed:number} failed][, {unfinished:number} did not finish]" \
         "[, {open:number} in progress][, {offline:number} offline]") \
     ROW(TASK_NODE_OFFLINE, OTHER, "the node is offline") \
+    ROW(RETRY_DUPLICATE, BUSY, "another retry of that run was under way or had succeeded") \
     ROW(ROUND_NOT_RUN, OTHER, "round {round:number} was {outcome}[: {cause:reason}]") \
     ROW(TASK_NOT_STARTED, OTHER, "the node has no record of this run") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \

@@ -68,6 +68,12 @@ uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct ha
     return reader_u64(&reader) | 1;
 }
 
+bool ledger_round_has_same_run(const struct ledger_round *a, const struct ledger_round *b)
+{
+    return a->number && b->number && a->trigger == b->trigger && a->schedule_version == b->schedule_version &&
+           hash_equal(&a->cause, &b->cause) && (!a->has_due_time || a->time_ms == b->time_ms);
+}
+
 void ledger_pass_merge(struct ledger_pass *pass, struct ledger_pass other)
 {
     pass->is_repeat = other.is_repeat |= pass->is_repeat;

@@ -72,6 +72,8 @@ struct ledger_round {
     bool has_due_time;
 };
 extern const struct codec_record ledger_round_record;
+// Returns true if both are further rounds of one run.
+bool ledger_round_has_same_run(const struct ledger_round *a, const struct ledger_round *b);
 // Returns the occurrence for which a record of `own` counts: the same task of the repeated run, or `own`.
 struct ledger_occurrence ledger_round_run(const struct ledger_round *round,
                                           const struct ledger_occurrence *own);

@@ -1,5 +1,6 @@
 # test_rounds.py - the rounds that `retry` adds to a run: health, edits, several nodes, and followers.
 import os
+import pathlib
 import subprocess
 import time
 
@@ -41,6 +42,14 @@ class Rounds(fleet_case.FleetCase):
         self.assertIn("a run of its own", node.run("retry", "roll", "--wait").stderr)
         self.assertEqual(outcomes(node, "roll"), ["ok", "failed"])
 
+    def test_retry_replaces_one_that_has_stopped(self):
+        self.fleet.join("two", self.node)
+        self.node.add("roll", "--rolling", "1", "--", "test", "-e", self.gate)
+        for command in "run", "retry":
+            self.node.run(command, "roll", "--wait", status=fleet.FAILED)
+        pathlib.Path(self.gate).touch()
+        self.node.run("retry", "roll", "--wait")
+
     def test_a_retry_that_waits_is_not_repeated(self):
         node, two = self.node, self.fleet.join("two", self.node)
         node.add("pay", "--node", "two", "--shell", IS_RETRY)
@@ -52,6 +61,44 @@ class Rounds(fleet_case.FleetCase):
         node.run("retry", "pay", status=None)
         two.start()
         fleet.wait_until(lambda: outcomes(node, "pay") == ["ok"], 60, "the retry after the cancellation runs")
+
+    def fail_chain_on_two_nodes(self, *options):
+        """Returns the second node, and a function that lists what has succeeded since."""
+        two, witness = self.fleet.join("two", self.node), pathlib.Path(self.fleet.path("witness"))
+        self.node.add("pay", *options, "--busy", "queue", "--shell", f"{IS_RETRY} && echo $KATYDID_NODE >>{witness}")
+        self.node.add("next", "--after", "pay", "--shell", f"echo next >>{witness}")
+        fleet.wait_until(lambda: len(two.ask("jobs")) == 2, 60, "both know the jobs")
+        self.node.run("run", "pay", "--chain", status=fleet.FAILED)
+        fleet.wait_until(lambda: outcomes(two, "pay") == ["failed"], 60, "both know the failure")
+        return two, lambda: sorted(witness.read_text().split()) if witness.exists() else []
+
+    def await_repair(self, successes):
+        fleet.wait_until(lambda: "next" in successes(), 60, "the chain goes on")
+        fleet.wait_until(lambda: self.node.run("status", status=None).returncode == fleet.DONE, 60, "no problem is left")
+        fleet.wait_until(lambda: [row["outcome"] for row in self.node.ask("runs", "pay", "--chain")["items"]] == ["ok"], 60, "the chain is ok")
+        self.node.run("run", "pay", "--wait", status=fleet.FAILED)  # it queues behind any duplicate
+
+    def test_offline_node_runs_one_of_two_retries(self):
+        two, successes = self.fail_chain_on_two_nodes(*EACH)
+        two.stop()
+        self.node.run("retry", "pay", status=None)
+        fleet.wait_until(successes, 60, "the online node has retried")
+        fleet.wait_until(lambda: self.node.run("retry", "pay", "--on", "two", status=None).returncode != fleet.FAILED, 60, "a second retry")
+        two.start()
+        self.await_repair(successes)
+        self.assertEqual(successes(), ["next", "one", "two"])
+
+    def test_retries_from_two_nodes_run_once(self):
+        two, successes = self.fail_chain_on_two_nodes("--node", "two")
+        two.stop()
+        self.node.run("retry", "pay", status=None)
+        self.node.stop()
+        two.start()
+        two.run("retry", "pay", status=None)
+        fleet.wait_until(lambda: "next" in successes(), 60, "the second retry has run")
+        self.node.start()
+        self.await_repair(successes)
+        self.assertEqual(successes(), ["next", "two"])
 
     def test_older_run_does_not_clear_a_newer_failure(self):
         node = self.node

@@ -25,6 +25,7 @@
 #include "node/core/jobs/job/job_rollout.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/features.h"
 
 enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
@@ -66,6 +67,27 @@ int64_t cause_recorded_ms(const struct trigger_sources *sources, const struct at
     return !key->due_ms && triggered_ms < sources->self->wall_ms - CAUSE_PROMPT_MS ? triggered_ms : 0;
 }
 
+const struct attempts_row *cause_find_other_retry(const struct jobs *jobs, const struct job *job,
+                                                  const struct attempts_key *key)
+{
+    const struct table_run_request *request = jobs_find_request(jobs, &key->cause);
+    const struct ledger_root *root = request ? &request->body.root : NULL;
+    for (size_t i = 0; root && root->round.number && job->row && i < job->attempts.count; i++) {
+        const struct attempts_row *other = &job->attempts.items[i];
+        if (!other->attempt_count || !ledger_round_has_same_run(&other->root.round, &root->round) ||
+            hash_equal(&other->key.cause, &key->cause) || !node_id_equal(&other->key.target, &key->target))
+            continue;
+        const enum ledger_status status = run_task_of_attempts(jobs_definition(jobs, job), other).status;
+        const bool is_same_round = other->root.round.number == root->round.number;
+        // A rolling run with a result is stopped, or awaits offline nodes, and a retry replaces it.
+        const bool is_idle = job->spec.fanout_kind == SPREAD_ROLLING && attempts_last_ended(other);
+        if ((status == LEDGER_OPEN && !is_idle) ||
+            (status == LEDGER_OK && (is_same_round || !root->pass.is_repeat)))
+            return other;
+    }
+    return NULL;
+}
+
 // Returns the pass that a retry or a backfill opens. An older node would not hand it on.
 static struct ledger_pass open_pass(const struct trigger_sources *sources, const struct job *job,
                                     const struct table_run_request *row)
@@ -91,7 +113,8 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
             root = row->body.root;
         else if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
-        root.pass = open_pass(sources, job, row);
+        const struct attempts_row *other = cause_find_other_retry(sources->jobs, job, key);
+        root.pass = other ? other->root.pass : open_pass(sources, job, row);
         if (job->spec.is_per_node && !root.round.number && placement_find_request(sources->jobs, key))
             root.request = key->cause;
     } else if (run_version_trigger_kind(sources->jobs, job, key) == DEFINITION_AFTER) {

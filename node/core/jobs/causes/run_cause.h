@@ -94,4 +94,10 @@ void cause_keep_runs(const struct trigger_sources *sources, struct job *job);
 // `retry --again` may repeat this step of a chain. `job` may be NULL.
 bool cause_outlasts_success(struct trigger_sources *sources, const struct job *job, struct bytes record);
 
+// If `key` is that of a retry, returns another retry of the same task that makes it a duplicate: one that is
+// under way, or has succeeded and is not to be repeated. Otherwise returns NULL. The result is valid until
+// the job's attempts change.
+const struct attempts_row *cause_find_other_retry(const struct jobs *jobs, const struct job *job,
+                                                  const struct attempts_key *key);
+
 #endif

@@ -33,6 +33,8 @@ enum upstream_end upstream_end_of(enum ledger_status status, const char *reason,
         return reason_find(reason, REASON_STEP_BLOCKED)     ? UPSTREAM_BLOCKED
                : reason_find(reason, REASON_STEP_NOT_TAKEN) ? UPSTREAM_NOT_TAKEN
                                                             : UPSTREAM_NO_OUTCOME;
+    case REASON_RETRY_DUPLICATE:
+        return UPSTREAM_BUSY;
     case REASON_JOIN_GIVEN_UP: // weeks after its chain run
     case REASON_JOIN_FORGOTTEN:
         return UPSTREAM_UNBEGUN;

@@ -162,6 +162,11 @@ static void claim(struct schedule *schedule, struct job *job, const struct backl
                            REASON_CONST(SCHEDULE_CHANGED_BEFORE_START));
         return;
     }
+    if (!attempts_is_handled(&job->attempts, &row->key) &&
+        cause_find_other_retry(schedule->jobs, job, &row->key)) {
+        schedule_close(schedule, job, &row->key, LEDGER_SKIPPED, REASON_CONST(RETRY_DUPLICATE));
+        return;
+    }
     // The details go to the event log, because the request itself is deleted after a day.
     event_log_write(schedule->self, job, &row->key, manual_runs_describe(schedule->self, request).packed);
     schedule_run_request(schedule, job, &row->key.cause, request->body.not_before_ms);
