@@ -12,206 +12,12 @@
 #include "node/cli/client/verified_secrets.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/fleet/key.h"
+#include "node/cli/commands/fleet/revocation_list.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/ledger/definition_validator.h"
 #include "node/os/clock.h"
 #include "proto/base/typo_suggestion.h"
-
-// ---- records that stay valid ----
-
-// The records that stay valid although the key that signed them is being revoked. The revocation lists those
-// that the agent currently holds; anything else signed by the key becomes invalid, whatever its timestamp.
-// Without this list, jobs would revert to older versions, and deleted or paused jobs would run again. Run
-// requests, events and unused invites are not listed.
-struct revocation {
-    struct record_prefix *keep; // owned
-    size_t keep_count, keep_capacity;
-    size_t stop_count;     // number of deletions, pauses and resumes in `keep`
-    json_t *nodes;         // names of the nodes that this key admitted, or NULL
-    json_t *changed_nodes; // names of those that it has described without an invite, or NULL
-    struct node_id restored[LIMIT_KEEP_COUNT_MAX]; // nodes whose expulsion is not listed
-    size_t restored_count, peer_count;             // nor are the demotions of the first `peer_count`
-};
-
-static void add_node(struct revocation *revocation, struct bytes body)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct admission admission;
-    if (admission_decode(body, &arena, &admission) == 0)
-        json_array_append_new(revocation->nodes, document_text(admission.name));
-}
-
-static bool is_undone(const struct revocation *revocation, const struct node_record *record)
-{
-    const struct node_id id = node_id_of(&record->node_key);
-    for (size_t i = 0; i < revocation->restored_count; i++)
-        if (node_id_equal(&revocation->restored[i], &id))
-            return record->is_expelled || (record->is_worker && i < revocation->peer_count);
-    return false;
-}
-
-// Returns false if the node record is to become void.
-static bool add_changed_node(struct revocation *revocation, struct bytes body)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct node_record record;
-    if (node_record_decode(body, &arena, &record) || is_undone(revocation, &record))
-        return false;
-    json_t *names = revocation->changed_nodes;
-    json_auto_t *name = document_text(record.name);
-    if (!json_equal(name, json_array_get(names, json_array_size(names) - 1))) // they come node by node
-        json_array_append(names, name);
-    return true;
-}
-
-// Adds a record (its id followed by its signed bytes) to the list of records that stay valid after the
-// revocation. Returns false if it is malformed. The signature is not verified, because that would not stop a
-// malicious agent: it could just as well withhold or replay real records. None of the listed records starts a
-// run.
-static bool keep_record(struct revocation *revocation, struct bytes record)
-{
-    struct envelope envelope;
-    if (record.size < HASH_SIZE ||
-        envelope_parse(bytes_of(record.data + HASH_SIZE, record.size - HASH_SIZE), &envelope))
-        return false;
-    if (envelope.kind == ENVELOPE_NODE && revocation->changed_nodes &&
-        !add_changed_node(revocation, envelope.body))
-        return true;
-    struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
-    memcpy(kept->b, record.data, sizeof kept->b);
-    if (envelope.kind == ENVELOPE_ADMISSION && revocation->nodes)
-        add_node(revocation, envelope.body);
-
-    revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
-    return true;
-}
-
-// Fetches from the agent the records signed by key `id` that are currently in effect.
-static int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation)
-{
-    struct control_reply reply;
-    const struct print_text hex = print_hex(id, sizeof *id);
-    bool is_readable = true;
-    client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
-    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
-        is_readable = keep_record(revocation, reply.is.record) && is_readable;
-    int status = client_end(client);
-    return status == COMMAND_DONE && !is_readable
-               ? print_failure("cannot parse the agent's reply; check that the agent and this command are "
-                               "the same version")
-               : status;
-}
-
-// A list consists of all adjacent parts about its key, so it would take in those that a thief has left at the
-// end of the log. An empty part about another key separates the two, on nodes of any version.
-static void end_foreign_list(struct key_root *root, struct session *session)
-{
-    const struct authority_log *log = &session->trust.log;
-    struct authority_entry empty = {
-        .change = AUTHORITY_REVOKE,
-        .revoke = {.key = root->key.public_key, .stamp = stamp_of_wall_ms(clock_wall_ms()), .more = true}};
-    if (log->chain_count && log->chain[log->chain_count - 1]->entry.revoke.more)
-        key_root_sign(root, &empty, session_add(session));
-}
-
-// Signs the list as entries of the authority log. The last one revokes the key, unless a grant follows.
-static void revocation_sign(const struct revocation *revocation, const struct public_key *key,
-                            struct key_root *root, struct session *session, bool precedes_grant)
-{
-    end_foreign_list(root, session);
-    size_t first = 0;
-    for (bool is_last = false; !is_last; first += LIMIT_KEEP_COUNT_MAX) {
-        const size_t left = revocation->keep_count - MIN_OF(first, revocation->keep_count);
-        is_last = left + revocation->restored_count <= LIMIT_KEEP_COUNT_MAX;
-        struct authority_entry entry = {.change = AUTHORITY_REVOKE,
-                                        .revoke = {.key = *key,
-                                                   .stamp = stamp_of_wall_ms(clock_wall_ms()),
-                                                   .keep = left ? revocation->keep + first : NULL,
-                                                   .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
-                                                   .restored = revocation->restored,
-                                                   .restored_count = is_last ? revocation->restored_count : 0,
-                                                   .more = precedes_grant || !is_last}};
-        key_root_sign(root, &entry, session_add(session));
-    }
-}
-
-// Adds the nodes of --restore-peer, or else those of --restore.
-static int select_restored(const struct command_line *line, bool as_peer, struct session *session,
-                           struct revocation *revocation)
-{
-    const char *name;
-    for (size_t i = 0; (name = command_line_find_nth(line, as_peer ? "restore-peer" : "restore", i)); i++) {
-        const struct directory_node *node;
-        RETURN_IF_ERROR(nodes_load(session));
-        RETURN_IF_ERROR(nodes_find(session, name, &node));
-        RETURN_IF_ERROR(nodes_check_unique(&session->directory, name, node));
-        if (as_peer && !directory_node_may_admit(node))
-            return print_failure("%s was never a peer; use --restore", name);
-        if (revocation->restored_count == COUNT_OF(revocation->restored))
-            return print_usage("one command restores up to %d nodes; repeat it for the rest",
-                               LIMIT_KEEP_COUNT_MAX);
-        revocation->restored[revocation->restored_count++] = node->id;
-        revocation->peer_count += as_peer;
-    }
-    return COMMAND_DONE;
-}
-
-// Says which records of other keys than `key` still keep the restored nodes out. Returns false if any does.
-static bool check_restored(const struct session *session, const struct revocation *revocation,
-                           const struct node_id *key)
-{
-    bool is_complete = true;
-    for (size_t i = 0; i < revocation->restored_count; i++) {
-        const struct directory_node *node = directory_find(&session->directory, &revocation->restored[i]);
-        const struct directory_record *last = NULL;
-        for (const struct directory_record *at = node->records; at && !(last && last->is_expelling);
-             at = at->next)
-            if (at->kind == ENVELOPE_NODE &&
-                !(node_id_equal(&at->signer, key) && is_undone(revocation, &at->body.node)))
-                last = at;
-        if (last && is_undone(revocation, &last->body.node)) {
-            print_notice(
-                "%s is not restored: the key %s has %s it; if that key was stolen too, repeat this for it",
-                node->name, print_hex(&last->signer, 4).text, last->is_expelling ? "expelled" : "demoted");
-            is_complete = false;
-        } else {
-            print_notice("%s is restored as soon as this node reaches it; see `katydid members`", node->name);
-        }
-    }
-    return is_complete;
-}
-
-// A worker's list would leave out the jobs and nodes that it does not know, and so make them void.
-static int check_view(struct session *session)
-{
-    RETURN_IF_ERROR(nodes_load(session));
-    return nodes_are_partial(session) ? print_failure("this worker holds only its own jobs, so the key's "
-                                                      "other jobs and nodes would become void; "
-                                                      "use a peer, or `key revoke --force` if none is left")
-                                      : COMMAND_DONE;
-}
-
-static void warn_if_expelled(const struct session *session)
-{
-    const struct directory_node *own = directory_find(&session->directory, &session->trust.node);
-    if (own && own->is_revoked)
-        print_notice("this node was expelled, so no other node learns of this; repeat it on those that "
-                     "remain, or with `--restore %s` if this key's thief did that",
-                     own->name);
-}
-
-int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
-{
-    const struct node_id id = node_id_of(key);
-    struct revocation list = {0};
-    RETURN_IF_ERROR(check_view(session));
-    int status = revocation_gather(&session->client, &id, &list);
-    if (status == COMMAND_DONE)
-        revocation_sign(&list, key, root, session, true);
-    free(list.keep);
-    return status;
-}
 
 // ---- selecting the key ----
 
@@ -626,6 +432,15 @@ static void print_revoked(const struct revoking *revoking)
         print_line("kept      its existing pauses, resumes and deletions");
 }
 
+static void warn_if_expelled(const struct session *session)
+{
+    const struct directory_node *own = directory_find(&session->directory, &session->trust.node);
+    if (own && own->is_revoked)
+        print_notice("this node was expelled, so no other node learns of this; repeat it on those that "
+                     "remain, or with `--restore %s` if this key's thief did that",
+                     own->name);
+}
+
 static int run_revocation(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
@@ -639,8 +454,8 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     if (names_root && root_keys_in_force(&session->trust.log))
         return key_replace(line, false);
     RETURN_IF_ERROR(select_key(line, revoking));
-    RETURN_IF_ERROR(select_restored(line, true, session, &revoking->revocation));
-    RETURN_IF_ERROR(select_restored(line, false, session, &revoking->revocation));
+    RETURN_IF_ERROR(revocation_select_restored(line, true, session, &revoking->revocation));
+    RETURN_IF_ERROR(revocation_select_restored(line, false, session, &revoking->revocation));
     // A second revocation narrows the list of the first.
     const bool signs = !revoking->is_revoked || revoking->revocation.restored_count;
     if (!signs && !revoking->adopts)
@@ -650,7 +465,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     if (signs && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
     if (signs && !command_line_has(line, "force"))
-        RETURN_IF_ERROR(check_view(session));
+        RETURN_IF_ERROR(revocation_check_view(session));
     if (!revoking->revocation.restored_count)
         warn_if_expelled(session);
     bool is_complete = revoking->is_root; // a root key signs no jobs
@@ -660,7 +475,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     }
     if (signs)
         RETURN_IF_ERROR(put_revocation(revoking));
-    revoking->has_refusal |= !check_restored(session, &revoking->revocation, &revoking->id);
+    revoking->has_refusal |= !revocation_check_restored(session, &revoking->revocation, &revoking->id);
 
     revoking->may_ask = true;
     put_adopted(revoking);

@@ -1,0 +1,176 @@
+#include "node/cli/commands/fleet/revocation_list.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/table_record.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
+#include "node/os/clock.h"
+
+static void add_node(struct revocation *revocation, struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct admission admission;
+    if (admission_decode(body, &arena, &admission) == 0)
+        json_array_append_new(revocation->nodes, document_text(admission.name));
+}
+
+static bool is_undone(const struct revocation *revocation, const struct node_record *record)
+{
+    const struct node_id id = node_id_of(&record->node_key);
+    for (size_t i = 0; i < revocation->restored_count; i++)
+        if (node_id_equal(&revocation->restored[i], &id))
+            return record->is_expelled || (record->is_worker && i < revocation->peer_count);
+    return false;
+}
+
+// Returns false if the node record is to become void.
+static bool add_changed_node(struct revocation *revocation, struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct node_record record;
+    if (node_record_decode(body, &arena, &record) || is_undone(revocation, &record))
+        return false;
+    json_t *names = revocation->changed_nodes;
+    json_auto_t *name = document_text(record.name);
+    if (!json_equal(name, json_array_get(names, json_array_size(names) - 1))) // they come node by node
+        json_array_append(names, name);
+    return true;
+}
+
+// Adds a record (its id followed by its signed bytes) to the list of records that stay valid after the
+// revocation. Returns false if it is malformed. The signature is not verified, because that would not stop a
+// malicious agent: it could just as well withhold or replay real records. None of the listed records starts a
+// run.
+static bool keep_record(struct revocation *revocation, struct bytes record)
+{
+    struct envelope envelope;
+    if (record.size < HASH_SIZE ||
+        envelope_parse(bytes_of(record.data + HASH_SIZE, record.size - HASH_SIZE), &envelope))
+        return false;
+    if (envelope.kind == ENVELOPE_NODE && revocation->changed_nodes &&
+        !add_changed_node(revocation, envelope.body))
+        return true;
+    struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
+    memcpy(kept->b, record.data, sizeof kept->b);
+    if (envelope.kind == ENVELOPE_ADMISSION && revocation->nodes)
+        add_node(revocation, envelope.body);
+
+    revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
+    return true;
+}
+
+int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation)
+{
+    struct control_reply reply;
+    const struct print_text hex = print_hex(id, sizeof *id);
+    bool is_readable = true;
+    client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
+        is_readable = keep_record(revocation, reply.is.record) && is_readable;
+    int status = client_end(client);
+    return status == COMMAND_DONE && !is_readable
+               ? print_failure("cannot parse the agent's reply; check that the agent and this command are "
+                               "the same version")
+               : status;
+}
+
+// A list consists of all adjacent parts about its key, so it would take in those that a thief has left at the
+// end of the log. An empty part about another key separates the two, on nodes of any version.
+static void end_foreign_list(struct key_root *root, struct session *session)
+{
+    const struct authority_log *log = &session->trust.log;
+    struct authority_entry empty = {
+        .change = AUTHORITY_REVOKE,
+        .revoke = {.key = root->key.public_key, .stamp = stamp_of_wall_ms(clock_wall_ms()), .more = true}};
+    if (log->chain_count && log->chain[log->chain_count - 1]->entry.revoke.more)
+        key_root_sign(root, &empty, session_add(session));
+}
+
+void revocation_sign(const struct revocation *revocation, const struct public_key *key, struct key_root *root,
+                     struct session *session, bool precedes_grant)
+{
+    end_foreign_list(root, session);
+    size_t first = 0;
+    for (bool is_last = false; !is_last; first += LIMIT_KEEP_COUNT_MAX) {
+        const size_t left = revocation->keep_count - MIN_OF(first, revocation->keep_count);
+        is_last = left + revocation->restored_count <= LIMIT_KEEP_COUNT_MAX;
+        struct authority_entry entry = {.change = AUTHORITY_REVOKE,
+                                        .revoke = {.key = *key,
+                                                   .stamp = stamp_of_wall_ms(clock_wall_ms()),
+                                                   .keep = left ? revocation->keep + first : NULL,
+                                                   .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
+                                                   .restored = revocation->restored,
+                                                   .restored_count = is_last ? revocation->restored_count : 0,
+                                                   .more = precedes_grant || !is_last}};
+        key_root_sign(root, &entry, session_add(session));
+    }
+}
+
+int revocation_select_restored(const struct command_line *line, bool as_peer, struct session *session,
+                               struct revocation *revocation)
+{
+    const char *name;
+    for (size_t i = 0; (name = command_line_find_nth(line, as_peer ? "restore-peer" : "restore", i)); i++) {
+        const struct directory_node *node;
+        RETURN_IF_ERROR(nodes_load(session));
+        RETURN_IF_ERROR(nodes_find(session, name, &node));
+        RETURN_IF_ERROR(nodes_check_unique(&session->directory, name, node));
+        if (as_peer && !directory_node_may_admit(node))
+            return print_failure("%s was never a peer; use --restore", name);
+        if (revocation->restored_count == COUNT_OF(revocation->restored))
+            return print_usage("one command restores up to %d nodes; repeat it for the rest",
+                               LIMIT_KEEP_COUNT_MAX);
+        revocation->restored[revocation->restored_count++] = node->id;
+        revocation->peer_count += as_peer;
+    }
+    return COMMAND_DONE;
+}
+
+bool revocation_check_restored(const struct session *session, const struct revocation *revocation,
+                               const struct node_id *key)
+{
+    bool is_complete = true;
+    for (size_t i = 0; i < revocation->restored_count; i++) {
+        const struct directory_node *node = directory_find(&session->directory, &revocation->restored[i]);
+        const struct directory_record *last = NULL;
+        for (const struct directory_record *at = node->records; at && !(last && last->is_expelling);
+             at = at->next)
+            if (at->kind == ENVELOPE_NODE &&
+                !(node_id_equal(&at->signer, key) && is_undone(revocation, &at->body.node)))
+                last = at;
+        if (last && is_undone(revocation, &last->body.node)) {
+            print_notice(
+                "%s is not restored: the key %s has %s it; if that key was stolen too, repeat this for it",
+                node->name, print_hex(&last->signer, 4).text, last->is_expelling ? "expelled" : "demoted");
+            is_complete = false;
+        } else {
+            print_notice("%s is restored as soon as this node reaches it; see `katydid members`", node->name);
+        }
+    }
+    return is_complete;
+}
+
+int revocation_check_view(struct session *session)
+{
+    RETURN_IF_ERROR(nodes_load(session));
+    return nodes_are_partial(session) ? print_failure("this worker holds only its own jobs, so the key's "
+                                                      "other jobs and nodes would become void; "
+                                                      "use a peer, or `key revoke --force` if none is left")
+                                      : COMMAND_DONE;
+}
+
+int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
+{
+    const struct node_id id = node_id_of(key);
+    struct revocation list = {0};
+    RETURN_IF_ERROR(revocation_check_view(session));
+    int status = revocation_gather(&session->client, &id, &list);
+    if (status == COMMAND_DONE)
+        revocation_sign(&list, key, root, session, true);
+    free(list.keep);
+    return status;
+}
