@@ -179,7 +179,7 @@ static int entry_link(const struct authority_log *log, struct authority_log_entr
 }
 
 // Decodes a verified entry, links it to its parent and checks its signer.
-static int entry_read(const struct authority_log *log, struct authority_log_entry *entry,
+static int entry_read(struct authority_log *log, struct authority_log_entry *entry, bool is_restored,
                       uint64_t *ret_needed)
 {
     struct bytes body = {entry->envelope.data + ENVELOPE_HEADER_SIZE,
@@ -193,7 +193,9 @@ static int entry_read(const struct authority_log *log, struct authority_log_entr
     if (!root_keys_in_force(log) && authority_log_find_revocation(log, &signer))
         return AUTHORITY_LOG_VOID;
     const int outcome = entry_link(log, entry, ret_needed);
-    return outcome ? outcome : root_keys_admit(log, entry);
+    if (outcome == AUTHORITY_LOG_GAP)
+        root_keys_note_gap(log, entry);
+    return outcome ? outcome : root_keys_admit(log, entry, is_restored);
 }
 
 static bool has_sibling(const struct authority_log *log, const struct authority_log_entry *entry)
@@ -243,7 +245,7 @@ static int entry_apply(struct authority_log *log, struct authority_log_entry *en
     return is_fork ? AUTHORITY_LOG_FORK : 0;
 }
 
-int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *ret_needed)
+static int add(struct authority_log *log, struct bytes input, bool is_restored, uint64_t *ret_needed)
 {
     struct envelope envelope;
     if (envelope_parse(input, &envelope) != 0 || envelope.kind != ENVELOPE_AUTHORITY)
@@ -266,7 +268,7 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
     entry->id = id;
     entry->signer = *key;
     buffer_add(&entry->envelope, input.data, input.size);
-    int outcome = entry_read(log, entry, ret_needed);
+    int outcome = entry_read(log, entry, is_restored, ret_needed);
     if (outcome) {
         log->has_rival |= root_keys_is_rival(log, entry);
         authority_log_entry_free(entry);
@@ -278,10 +280,19 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
     return entry_apply(log, entry);
 }
 
+int authority_log_add(struct authority_log *log, struct bytes envelope, uint64_t *ret_needed)
+{
+    return add(log, envelope, false, ret_needed);
+}
+
+int authority_log_restore(struct authority_log *log, struct bytes envelope)
+{
+    return add(log, envelope, true, &(uint64_t){0});
+}
+
 int authority_log_replay(struct authority_log *log, struct bytes envelope)
 {
-    uint64_t needed;
-    const int outcome = authority_log_add(log, envelope, &needed);
+    const int outcome = authority_log_restore(log, envelope);
     // A gap or a full term can follow from a void entry that only one of the two logs has kept.
     return outcome == AUTHORITY_LOG_FULL || outcome <= AUTHORITY_LOG_VOID ||
                    (outcome == AUTHORITY_LOG_GAP && log->checkpoint)
@@ -338,6 +349,7 @@ void authority_log_deinit(struct authority_log *log)
     free(log->chain);
     free(log->operators);
     free(log->keys);
+    free(log->vouched);
     revocations_clear(log);
     free(log->revocations);
     buffer_deinit(&log->genesis_envelope);

@@ -100,6 +100,10 @@ struct authority_log {
     uint64_t rewind_count; // counts the checkpoints that took back entries which had been in effect
     bool has_rival;        // see root_keys_is_rival(); stays set until the next checkpoint
     bool has_fork;
+    // Owned; ids of entries that were missing, and are ancestors of one by the recovery key. A full term
+    // admits them.
+    struct hash *vouched;
+    size_t vouched_count, vouched_capacity;
 };
 
 enum {
@@ -126,6 +130,9 @@ void authority_log_deinit(struct authority_log *log); // safe on a zeroed struct
 // Verifies an entry and adds it. On 0 or AUTHORITY_LOG_FORK the entry is in the log, and the caller should
 // store it.
 int authority_log_add(struct authority_log *log, struct bytes envelope, uint64_t *ret_needed) WARN_UNUSED;
+// The same for an entry that a log has admitted before. It has a wider limit, because the entries that vouch
+// for it follow.
+int authority_log_restore(struct authority_log *log, struct bytes envelope) WARN_UNUSED;
 // Adds the next entry of another node's log, which is read in order. Returns 0, or the outcome of
 // authority_log_add() if no honest node can have sent the entry.
 int authority_log_replay(struct authority_log *log, struct bytes envelope) WARN_UNUSED;

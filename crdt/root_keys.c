@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/base/sorted_array.h"
+
 // Returns the keys that a checkpoint names or, for NULL, those of a ranked genesis record.
 static const struct root_keys *keys_of(const struct authority_log *log,
                                        const struct authority_log_entry *checkpoint)
@@ -116,7 +118,23 @@ static size_t count_alike(const struct authority_log *log, const struct authorit
     return count;
 }
 
-int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry)
+static bool is_vouched(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    return is_by_recovery_key(log, entry) ||
+           sorted_lookup(SORTED(log->vouched, log->vouched_count, sorted_by_hash), &entry->id.hash);
+}
+
+void root_keys_note_gap(struct authority_log *log, const struct authority_log_entry *entry)
+{
+    size_t at;
+    if (is_vouched(log, entry) &&
+        !sorted_find(SORTED(log->vouched, log->vouched_count, sorted_by_hash), &entry->entry.previous, &at))
+        *SORTED_INSERT(log->vouched, log->vouched_count, log->vouched_capacity, at) = entry->entry.previous;
+}
+
+enum { RESTORED_SHARE_COUNT = 3 }; // the thief's, the owner's, and one for late void entries
+
+int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry, bool is_restored)
 {
     entry->checkpoint = checkpoint_before(entry);
     entry->is_void = entry->checkpoint != log->checkpoint;
@@ -127,9 +145,9 @@ int root_keys_admit(const struct authority_log *log, struct authority_log_entry 
         return admit_checkpoint(log, before, entry);
     if (could_bar_ranking(log, entry))
         return AUTHORITY_LOG_VOID;
-    if (is_by_recovery_key(log, entry))
+    if (is_vouched(log, entry))
         return 0;
-    const size_t count = count_alike(log, entry);
+    const size_t count = count_alike(log, entry) / (is_restored ? RESTORED_SHARE_COUNT : 1);
     if (entry->is_void)
         return count < LIMIT_AUTHORITY_VOID_COUNT_MAX ? 0 : AUTHORITY_LOG_VOID;
     const bool revokes = entry->entry.change == AUTHORITY_REVOKE;

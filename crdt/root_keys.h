@@ -31,7 +31,11 @@ bool root_keys_is_unreviewed(const struct authority_log *log, const struct autho
 
 // Judges a new entry that is linked to its parent, and sets its `checkpoint` and `is_void`. Returns 0 if the
 // log is to store it, or AUTHORITY_LOG_NOT_ROOT, _VOID or _FULL.
-int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry) WARN_UNUSED;
+int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry,
+                    bool is_restored) WARN_UNUSED;
+// Notes a verified entry whose parent is missing. If the recovery key vouches for the entry, it does for that
+// parent.
+void root_keys_note_gap(struct authority_log *log, const struct authority_log_entry *entry);
 // Returns true if the refused entry is a checkpoint by a key that had the power to sign one, and has lost it
 // here. The nodes that got this one first follow its signer.
 bool root_keys_is_rival(const struct authority_log *log, const struct authority_log_entry *entry);

@@ -30,7 +30,6 @@ static bool accept_record(struct signers *signers, const struct hash *id, struct
 {
     struct envelope envelope;
     struct record_id signed_id;
-    uint64_t needed;
     if (envelope_parse(record, &envelope))
         return false;
     if (envelope.kind == ENVELOPE_GENESIS && hash_is_zero(&signers->authority.fleet.hash))
@@ -42,7 +41,7 @@ static bool accept_record(struct signers *signers, const struct hash *id, struct
         !hash_equal(id, &signed_id.hash))
         return false;
     if (envelope.kind == ENVELOPE_AUTHORITY)
-        (void)!authority_log_add(&signers->authority, record, &needed);
+        (void)!authority_log_restore(&signers->authority, record);
     else if (envelope.kind >= ENVELOPE_INVITE && envelope.kind <= ENVELOPE_NODE)
         (void)!directory_restore(&signers->directory, &signers->authority, record);
     return true;

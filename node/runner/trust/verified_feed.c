@@ -39,10 +39,9 @@ static const struct public_key *find_key(const struct verified_records *verified
 static int feed_authority(struct input *input)
 {
     struct verified_records *verified = input->verified;
-    uint64_t needed;
     const size_t length = verified->authority.chain_count;
     const uint64_t rewind_count = verified->authority.rewind_count;
-    int outcome = authority_log_add(&verified->authority, input->envelope.raw, &needed);
+    int outcome = authority_log_restore(&verified->authority, input->envelope.raw);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
     if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)

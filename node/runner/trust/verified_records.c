@@ -56,13 +56,12 @@ struct node_records {
 static void load_authority(void *context, struct bytes envelope)
 {
     struct verified_records *verified = context;
-    uint64_t needed;
     if (!verified->authority.genesis_envelope.size)
         (void)!authority_log_init(&verified->authority, envelope, &verified->pin.fleet);
     else
         // Ignore errors. If an entry of the authority log fails to load, the network process resends it and
         // all later entries.
-        (void)!authority_log_add(&verified->authority, envelope, &needed);
+        (void)!authority_log_restore(&verified->authority, envelope);
 }
 
 static void load_node(void *context, struct bytes envelope)

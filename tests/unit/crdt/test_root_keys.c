@@ -305,20 +305,42 @@ static void a_replaced_recovery_key_is_worthless(void **state)
     assert_true(root_keys_is_unreviewed(&world.log, world.log.entries[1]));
 }
 
-static void a_thief_who_fills_the_log_does_not_block_the_recovery(void **state)
+static void fill_term(struct world *world, const struct item *first)
 {
-    (void)state;
-    CLEANUP(world_deinit) struct world world = {0};
-    const struct item *first = world_init(&world, true);
-    const struct envelope_signer thief = support_signer(&world.fleet, ROOT);
+    const struct envelope_signer thief = support_signer(&world->fleet, ROOT);
     const struct authority_entry filler = {.change = AUTHORITY_SETTING, .setting = {"color", "red"}};
     struct item last = *first;
     for (uint64_t number = 2; number <= LIMIT_AUTHORITY_COUNT_MAX; number++) {
         last.envelope = (struct buffer){0};
         last.id = support_sign_entry(&thief, number, &last.id.hash, filler, &last.envelope);
-        assert_int_equal(add(&world, &last), 0);
+        assert_int_equal(add(world, &last), 0);
         buffer_deinit(&last.envelope);
     }
+}
+
+static void a_full_log_admits_the_ancestors_of_a_checkpoint(void **state)
+{
+    (void)state;
+    CLEANUP(world_deinit) struct world world = {0};
+    const struct item *first = world_init(&world, true);
+    fill_term(&world, first);
+    const struct item *second = sign(&world, ROOT, first, grant(OTHER)),
+                      *third = sign(&world, ROOT, second, grant(OPERATOR + 1)),
+                      *rotation = sign(&world, RECOVERY, third, checkpoint(1, SUCCESSOR, RECOVERY));
+    assert_int_equal(add(&world, third), AUTHORITY_LOG_GAP); // the root key vouches for nothing
+    assert_int_equal(add(&world, second), AUTHORITY_LOG_FULL);
+    for (int sync = 0; sync < 3; sync++)
+        for (const struct item *item = second; item <= rotation; item++)
+            (void)add(&world, item);
+    assert_true(may_sign(&world, SUCCESSOR) && may_act(&world, OPERATOR + 1));
+}
+
+static void a_thief_who_fills_the_log_does_not_block_the_recovery(void **state)
+{
+    (void)state;
+    CLEANUP(world_deinit) struct world world = {0};
+    const struct item *first = world_init(&world, true);
+    fill_term(&world, first);
     const struct item *late = sign(&world, ROOT, first, grant(OTHER)),
                       *rotation = sign(&world, RECOVERY, first, checkpoint(1, SUCCESSOR, RECOVERY));
     assert_int_equal(add(&world, late), AUTHORITY_LOG_FULL);
@@ -338,6 +360,7 @@ int main(void)
         cmocka_unit_test(a_node_that_the_thief_ranked_first_does_not_look_recovered),
         cmocka_unit_test(the_history_can_verify_a_key_whose_grant_has_lost_a_fork),
         cmocka_unit_test(a_replaced_recovery_key_is_worthless),
+        cmocka_unit_test(a_full_log_admits_the_ancestors_of_a_checkpoint),
         cmocka_unit_test(a_thief_who_fills_the_log_does_not_block_the_recovery),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

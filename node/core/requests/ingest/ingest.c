@@ -143,7 +143,9 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
 {
     uint64_t needed;
     const uint64_t rewind_count = ingest->self->authority.rewind_count;
-    int outcome = authority_log_add(&ingest->self->authority, envelope->raw, &needed);
+    int outcome = ingest->self->is_loaded
+                      ? authority_log_add(&ingest->self->authority, envelope->raw, &needed)
+                      : authority_log_restore(&ingest->self->authority, envelope->raw);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return INGEST_KNOWN;
     if (outcome == AUTHORITY_LOG_GAP)
@@ -580,22 +582,22 @@ static bool is_introduction(const struct ingest *ingest, struct bytes record)
            envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
 }
 
-bool ingest_peer_authority(struct ingest *ingest, struct bytes payload)
+size_t ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
+    size_t refused_count = 0;
     if (message_list_decode(payload, &arena, &list))
-        return false;
-    for (size_t i = 0; i < list.count; i++) {
+        return refused_max;
+    for (size_t i = 0; i < list.count && refused_count < refused_max; i++) {
         if (!list.items[i].size || list.items[i].data[0] != ENVELOPE_AUTHORITY)
             continue;
         const int outcome = add_from_peer(ingest, &(struct node_id){{0}}, list.items[i], true);
         if (outcome == 0)
             apply_and_retry(ingest);
-        else if (outcome != INGEST_KNOWN)
-            return false;
+        refused_count += outcome && outcome != INGEST_KNOWN;
     }
-    return true;
+    return refused_count;
 }
 
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)

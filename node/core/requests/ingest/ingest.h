@@ -54,7 +54,8 @@ void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struc
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Ingests the membership proof that an unknown node presents, as the caller or as the listener.
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload);
-// Ingests only the authority entries of the list. Stops and returns false at one that the log does not take.
-bool ingest_peer_authority(struct ingest *ingest, struct bytes payload);
+// Ingests only the authority entries of the list. Returns how many the log did not take, and stops at
+// `refused_max`.
+size_t ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max);
 
 #endif

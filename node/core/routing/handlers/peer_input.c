@@ -338,6 +338,8 @@ void peer_input_serve(struct core *core)
 
 // --- links ---
 
+enum { REFUSED_COUNT_MAX = 64 }; // bounds the signatures that an expelled caller can have checked in vain
+
 void peer_input_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted)
 {
     struct link *link = accepted ? links_add(&core->net, id, false) : links_find(&core->net, id);
@@ -437,9 +439,11 @@ static bool receive_proof(struct core *core, struct link *link, const struct str
     if (event->type != MESSAGE_RECORDS || link->proof_size > DISCOVERY_PROOF_SIZE_MAX)
         return false;
     if (link->errand == LINK_RECALL)
-        return ingest_peer_authority(&core->ingest, event->payload);
-    ingest_peer_introduction(&core->ingest, event->payload);
-    return true;
+        link->refused_count +=
+            ingest_peer_authority(&core->ingest, event->payload, REFUSED_COUNT_MAX - link->refused_count);
+    else
+        ingest_peer_introduction(&core->ingest, event->payload);
+    return link->refused_count < REFUSED_COUNT_MAX;
 }
 
 // Handles a listener that is not the node that was dialled. Returns true if its proof is awaited on this
@@ -481,7 +485,7 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
         (links_is_relayed(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
     // A checkpoint can make void what this node knows of roles and expulsions, so it comes first.
-    (void)ingest_peer_authority(&core->ingest, caller.records);
+    (void)ingest_peer_authority(&core->ingest, caller.records, REFUSED_COUNT_MAX);
     if (link->errand == LINK_IDENTIFY && fleet_is_worker(&core->fleet, &core->self.id))
         return false; // workers must not learn of each other
     const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
