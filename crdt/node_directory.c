@@ -497,6 +497,11 @@ static int add(struct directory *directory, const struct authority_log *log, str
         outcome = check_space(directory, log, record, origin);
     if (!outcome && !is_trusted && record->kind == ENVELOPE_ADMISSION && !has_proof(directory, record))
         outcome = DIRECTORY_FORGED;
+    if ((outcome == DIRECTORY_VOID || outcome == DIRECTORY_TOKEN_REVOKED) && is_trusted &&
+        record->kind == ENVELOPE_ADMISSION) { // as before the restart
+        deactivate(directory, record);
+        return outcome;
+    }
     if (outcome) {
         directory_record_free(record);
         return outcome;

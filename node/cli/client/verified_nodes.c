@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crdt/scope_match.h"
+#include "crdt/table_record.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
@@ -205,6 +206,7 @@ static uint64_t find_mark(const struct session *session, enum seen_kind kind,
         const uint64_t mark =
             seen_get(session->trust.seen, seen_key_of_node(kind, &node->id, &log->operators[i].id));
         if (authority_log_was_unrestricted(&log->operators[i]) &&
+            !table_record_is_crafted(mark, clock_wall_ms()) &&
             !authority_log_restores(log, &log->operators[i].id, &node->id))
             highest = MAX_OF(highest, mark);
     }
@@ -389,6 +391,13 @@ int nodes_sign_edit(struct session *session, const struct directory_node *node, 
 {
     const struct public_key *own = find_own_key(&session->trust.log, node);
     RETURN_IF_ERROR(nodes_check_current(session, node));
+    if (table_record_is_crafted(node->serial, clock_wall_ms()))
+        return print_failure(
+            "a crafted record keeps %s from being changed; remove it with `katydid key revoke %s --restore "
+            "%s`",
+            node->name,
+            print_hex(&directory_find_record(&session->directory, &node->record)->signer, NODE_ID_SIZE).text,
+            node->name);
     if (!own)
         return print_failure(
             "a stolen key may have chosen the runner key of %s, and the original is unknown; "

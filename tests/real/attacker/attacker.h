@@ -44,6 +44,7 @@ int attacker_sign_secret(int argc, char **argv);
 // `sign-part FILE ROOT NUMBER PARENT KEY`: replaces the record of KEY in FILE with entry NUMBER of the
 // authority log: an unfinished list that keeps that record.
 int attacker_sign_part(int argc, char **argv);
+// With the site `last`, the next command uses up the serial numbers.
 // `sign-node FILE SIGNER NUMBER DIR NAME SITE [expel]`: writes a node record that gives the node in DIR a
 // name and the label site=SITE, or expels it.
 int attacker_sign_node(int argc, char **argv);

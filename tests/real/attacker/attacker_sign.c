@@ -103,7 +103,9 @@ int attacker_sign_node(int argc, char **argv)
                                  .runner_key = signer.key,
                                  .labels = {&site, 1},
                                  .weight = 100,
-                                 .serial = (uint64_t)clock_wall_ms() & ~(1ULL << NODE_RECORD_DRAIN_SHIFT),
+                                 .serial =
+                                     (uint64_t)(strcmp(argv[5], "last") == 0 ? INT64_MAX : clock_wall_ms()) &
+                                     ~(1ULL << NODE_RECORD_DRAIN_SHIFT),
                                  .authority_number = strtoull(argv[2], NULL, 10),
                                  .is_expelled = argc > 6};
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};

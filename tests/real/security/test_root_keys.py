@@ -158,6 +158,39 @@ class RootKeys(Desk):
         self.one.run("key", "revoke", stolen, "--force", "--restore-peer", "one", "--restore-peer", "two")
         self.assert_restored(*rest)
 
+    def test_nodes_that_an_expulsion_has_unseated_return_with_their_inviter(self):
+        stolen, = self.states()
+        planted = self.fleet.join("planted", self.one)
+        planted.stop()
+        self.fleet.join("two", self.one, start=False)
+        self.one.stop()
+        planted.start()
+        self.as_thief(planted, "expel", "one")
+        self.one.start()
+        self.await_status(self.one, "finding_expelled")
+        self.one.stop()
+        self.one.start()
+        self.assertEqual(self.one.ask("key", "revoke", stolen, "--restore", "one")["unseated_nodes"], ["two"])
+        fleet.wait_until(lambda: '"two"' in self.one.run("--json", "members", status=None).stdout, 60, "two is a member")
+
+    @needs.attacker
+    def test_a_node_record_that_nothing_outranks_ends_with_its_key(self):
+        bob, record = self.one.operator("bob"), self.fleet.path("record")
+        self.attack("sign-node", record, bob, self.one.status()["authority_number"], self.one.directory, "one", "last")
+        self.assertEqual(self.attack("put", self.one.directory, record), fleet.DONE)
+        self.one.run("label", "one", "site=home", status=fleet.FAILED)
+        self.one.run("key", "revoke", "bob")
+        self.one.run("label", "one", "site=home")
+        self.assertEqual(self.one.ask("members")["items"][0]["labels"], {"site": "home"})
+
+    def test_a_peer_that_lacks_the_thiefs_grant_says_where_the_trail_is(self):
+        two = self.fleet.join("two", self.one, start=False)
+        entry = self.head()
+        self.as_thief(self.one, *self.grant_thief(self.one), "exec", *fleet.USER, "--node", "one", "--", "true")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
+        two.start()
+        fleet.wait_until(lambda: "one has further changes" in two.run("history", status=None).stderr, 60, "two names one")
+
     def test_owner_who_was_locked_out_by_a_fork_returns(self):
         two = self.fleet.join("two", self.one)
         owner = self.one.ask("key", "list")[0]["name"]

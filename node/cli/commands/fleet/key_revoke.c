@@ -316,7 +316,7 @@ static int put_revocation(struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     const size_t first = session->record_count;
-    RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
+    RETURN_IF_ERROR(revocation_gather(session, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
     const int status = put_records(session, first, session->record_count - first);
     while (session->record_count > first)
@@ -425,6 +425,9 @@ static void print_revoked(const struct revoking *revoking)
     print_names("rotate", revoking->rotate,
                 ": the key could read these secrets; change each with `katydid secret set NAME`");
     print_names("admitted", revoking->revocation.nodes, ": they remain in the fleet; see `katydid members`");
+    print_names("unseated", revoking->revocation.unseated_nodes,
+                ": their inviter was expelled or their token revoked, so they obey "
+                "this key until you restore the inviter, or they `katydid join --new-identity`");
     print_names("changed", revoking->revocation.changed_nodes,
                 ": the key has added, labelled or expelled these nodes; `katydid expel` any that you do not "
                 "know, and `--restore NODE` undoes an expulsion");
@@ -500,20 +503,22 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
 
 int key_revoke(const struct command_line *line)
 {
-    struct revoking revoking = {.adopts = command_line_has(line, "adopt"),
-                                .jobs = json_array(),
-                                .not_adopted = json_array(),
-                                .secrets = json_array(),
-                                .rotate = json_array(),
-                                .batches = json_array(),
-                                .execs = json_array(),
-                                .revocation = {.nodes = json_array(), .changed_nodes = json_array()}};
+    struct revoking revoking = {
+        .adopts = command_line_has(line, "adopt"),
+        .jobs = json_array(),
+        .not_adopted = json_array(),
+        .secrets = json_array(),
+        .rotate = json_array(),
+        .batches = json_array(),
+        .execs = json_array(),
+        .revocation = {.nodes = json_array(), .changed_nodes = json_array(), .unseated_nodes = json_array()}};
     revoking.result =
         json_pack("{s:n, s:n, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "name", "id", "jobs", revoking.jobs,
                   "adopted", revoking.adopts, "not_adopted", revoking.not_adopted, "secrets",
                   revoking.secrets, "rotate", revoking.rotate, "nodes", revoking.revocation.nodes, "batches",
                   revoking.batches, "execs", revoking.execs);
     json_object_set_new(revoking.result, "changed_nodes", revoking.revocation.changed_nodes);
+    json_object_set_new(revoking.result, "unseated_nodes", revoking.revocation.unseated_nodes);
     int status = run_revocation(line, &revoking);
     json_decref(revoking.result);
     free(revoking.revocation.keep);

@@ -10,12 +10,20 @@
 #include "node/cli/output/result.h"
 #include "node/os/clock.h"
 
-static void add_node(struct revocation *revocation, struct bytes body)
+// Returns false if the admission is not to be listed. A revocation also lists those that are void now, so
+// that they return if their inviter does.
+static bool add_node(const struct directory *directory, struct revocation *revocation, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct admission admission;
-    if (admission_decode(body, &arena, &admission) == 0)
-        json_array_append_new(revocation->nodes, document_text(admission.name));
+    if (admission_decode(body, &arena, &admission))
+        return false;
+    const struct node_id id = node_id_of(&admission.node_key);
+    const bool is_member = directory_find(directory, &id) != NULL;
+    if (revocation->nodes)
+        json_array_append_new(is_member ? revocation->nodes : revocation->unseated_nodes,
+                              document_text(admission.name));
+    return is_member || revocation->nodes;
 }
 
 static bool is_undone(const struct revocation *revocation, const struct node_record *record)
@@ -34,6 +42,8 @@ static bool add_changed_node(struct revocation *revocation, struct bytes body)
     struct node_record record;
     if (node_record_decode(body, &arena, &record) || is_undone(revocation, &record))
         return false;
+    if (!record.is_expelled && table_record_is_crafted(record.serial, clock_wall_ms()))
+        return false; // no later change could outrank it
     json_t *names = revocation->changed_nodes;
     json_auto_t *name = document_text(record.name);
     if (!json_equal(name, json_array_get(names, json_array_size(names) - 1))) // they come node by node
@@ -45,7 +55,7 @@ static bool add_changed_node(struct revocation *revocation, struct bytes body)
 // revocation. Returns false if it is malformed. The signature is not verified, because that would not stop a
 // malicious agent: it could just as well withhold or replay real records. None of the listed records starts a
 // run.
-static bool keep_record(struct revocation *revocation, struct bytes record)
+static bool keep_record(const struct directory *directory, struct revocation *revocation, struct bytes record)
 {
     struct envelope envelope;
     if (record.size < HASH_SIZE ||
@@ -54,23 +64,24 @@ static bool keep_record(struct revocation *revocation, struct bytes record)
     if (envelope.kind == ENVELOPE_NODE && revocation->changed_nodes &&
         !add_changed_node(revocation, envelope.body))
         return true;
+    if (envelope.kind == ENVELOPE_ADMISSION && !add_node(directory, revocation, envelope.body))
+        return true;
     struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
     memcpy(kept->b, record.data, sizeof kept->b);
-    if (envelope.kind == ENVELOPE_ADMISSION && revocation->nodes)
-        add_node(revocation, envelope.body);
-
     revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
     return true;
 }
 
-int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation)
+int revocation_gather(struct session *session, const struct node_id *id, struct revocation *revocation)
 {
     struct control_reply reply;
     const struct print_text hex = print_hex(id, sizeof *id);
     bool is_readable = true;
+    struct client *client = &session->client;
+    RETURN_IF_ERROR(nodes_load(session));
     client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
-        is_readable = keep_record(revocation, reply.is.record) && is_readable;
+        is_readable = keep_record(&session->directory, revocation, reply.is.record) && is_readable;
     int status = client_end(client);
     return status == COMMAND_DONE && !is_readable
                ? print_failure("cannot parse the agent's reply; check that the agent and this command are "
@@ -168,7 +179,7 @@ int key_sign_kept(struct session *session, struct key_root *root, const struct p
     const struct node_id id = node_id_of(key);
     struct revocation list = {0};
     RETURN_IF_ERROR(revocation_check_view(session));
-    int status = revocation_gather(&session->client, &id, &list);
+    int status = revocation_gather(session, &id, &list);
     if (status == COMMAND_DONE)
         revocation_sign(&list, key, root, session, true);
     free(list.keep);

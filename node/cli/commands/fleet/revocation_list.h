@@ -14,15 +14,16 @@
 struct revocation {
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
-    size_t stop_count;     // number of deletions, pauses and resumes in `keep`
-    json_t *nodes;         // names of the nodes that this key admitted, or NULL
-    json_t *changed_nodes; // names of those that it has described without an invite, or NULL
+    size_t stop_count;      // number of deletions, pauses and resumes in `keep`
+    json_t *nodes;          // names of the nodes that this key admitted, or NULL
+    json_t *unseated_nodes; // likewise, for those whose admission is void
+    json_t *changed_nodes;  // names of those that it has described without an invite, or NULL
     struct node_id restored[LIMIT_KEEP_COUNT_MAX]; // nodes whose expulsion is not listed
     size_t restored_count, peer_count;             // nor are the demotions of the first `peer_count`
 };
 
 // Fetches from the agent the records signed by key `id` that are currently in effect.
-int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation);
+int revocation_gather(struct session *session, const struct node_id *id, struct revocation *revocation);
 // Signs the list as entries of the authority log. The last one revokes the key, unless a grant follows.
 void revocation_sign(const struct revocation *revocation, const struct public_key *key, struct key_root *root,
                      struct session *session, bool precedes_grant);

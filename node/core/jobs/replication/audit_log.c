@@ -140,6 +140,8 @@ static void pull(struct audit_log *log, size_t count)
     log->cursor = audit_key_at(0);
     log->page_count = 0;
     if (log->pull_count) {
+        if (node_id_equal(&log->partner, &log->unverified))
+            log->unverified = (struct node_id){0};
         ask(log);
         return;
     }
@@ -216,11 +218,15 @@ void audit_log_erase(struct audit_log *log, uint64_t client)
 }
 
 // An entry needs no permission: what a stolen key has done belongs in the log too.
-static void add_entry(struct self *self, struct bytes record, uint64_t arrived_ms)
+static void add_entry(struct audit_log *log, struct bytes record, uint64_t arrived_ms)
 {
+    struct self *self = log->net->self;
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
-    if (audit_entry_read(record, &scratch, &entry) && audit_entry_verify(&entry, &self->authority) &&
+    const bool is_read = audit_entry_read(record, &scratch, &entry);
+    if (is_read && !authority_log_find_key(&self->authority, &entry.envelope.signer))
+        log->unverified = log->partner;
+    if (is_read && audit_entry_verify(&entry, &self->authority) &&
         (!audit_entry_is_redacted(&entry) ||
          stamp_wall_ms(entry.stamp) <= self->wall_ms + LIMIT_STAMP_AHEAD_MS))
         outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
@@ -241,7 +247,7 @@ bool audit_log_on_entries(struct audit_log *log, const struct node_id *from, str
         return true;
     struct reader arrivals = reader_of(range.arrivals);
     for (struct reader list = reader_of(range.items); list.rest.size && !list.failed;)
-        add_entry(log->net->self, reader_bytes(&list, reader_u32(&list)), reader_u64(&arrivals));
+        add_entry(log, reader_bytes(&list, reader_u32(&list)), reader_u64(&arrivals));
     log->cursor = range.until;
     const bool is_complete = audit_key_stamp(&range.until) == UINT64_MAX;
     if (is_complete || ++log->page_count == PAGE_COUNT_MAX)
@@ -316,16 +322,33 @@ static void on_row(const struct disk_read *read, const struct event_row *row)
                          row->is.list);
 }
 
+// Ends the list of gaps with the reason why the log may lack more than those, if there is one.
+static void reply_doubt(struct audit_log *log, uint64_t client)
+{
+    const struct fleet *fleet = log->net->fleet;
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    if (fleet_is_worker(fleet, &log->net->self->id))
+        buffer_add_format(&text, "this node is a worker now, and has only its own part of the changes since");
+    else if (!node_id_is_zero(&log->unverified))
+        buffer_add_format(&text,
+                          "%s has further changes, by a key that is unknown here, such as a thief's; run "
+                          "`katydid history` there",
+                          fleet_node_name(fleet, &log->unverified));
+    else if (log->pull_count || log->failure_count)
+        buffer_add_format(&text, "another peer has not sent its history yet; this may be incomplete");
+    buffer_add_u8(&text, 0);
+    reply_last(log, client, 0, (const char *)text.data);
+}
+
 static void on_rows_done(const struct disk_read *read)
 {
     struct audit_log *log = read->context;
     struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &read->id);
     assert(query);
-    const bool is_behind = query->kind == EFFECT_QUERY_AUDIT_GAPS && (log->pull_count || log->failure_count);
-    if (query->client)
+    if (query->client && query->kind == EFFECT_QUERY_AUDIT_GAPS && !read->has_failed)
+        reply_doubt(log, query->client);
+    else if (query->client)
         reply_last(log, query->client, read->has_failed,
-                   read->has_failed ? "cannot read the database; see the agent's log"
-                   : is_behind      ? "another peer has not sent its history yet; this may be incomplete"
-                                    : "");
+                   read->has_failed ? "cannot read the database; see the agent's log" : "");
     *query = log->queries[--log->query_count];
 }

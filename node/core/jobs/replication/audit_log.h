@@ -16,11 +16,12 @@ struct audit_log {
     bool is_kept;           // AUDIT_META is set: this node is a peer, or a former one that has erased nothing
     struct node_id partner; // of the present or last pull
     struct node_id turn;    // the last partner that was chosen from the ring
-    struct audit_key cursor; // how far that has come
-    size_t pull_count;       // left in this round, including the present one; 0 between rounds
-    size_t page_count;       // of the present pull
-    struct node_id silent;   // a peer whose last pulls have failed; each round ends with it
-    size_t failure_count;    // of those pulls, or 0 if there is no such peer
+    struct audit_key cursor;   // how far that has come
+    size_t pull_count;         // left in this round, including the present one; 0 between rounds
+    size_t page_count;         // of the present pull
+    struct node_id silent;     // a peer whose last pulls have failed; each round ends with it
+    size_t failure_count;      // of those pulls, or 0 if there is no such peer
+    struct node_id unverified; // a peer that has sent entries of a key that is unknown here, or zero
     struct timeout timer, client_timer;
     struct audit_query *queries; // owned; those that wait for the disk
     size_t query_count, query_capacity;

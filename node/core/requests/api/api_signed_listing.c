@@ -87,6 +87,23 @@ static void reply_nodes(struct api *api, uint64_t client, const struct node_id *
         }
 }
 
+// Sends the admissions that are void although the signer's invite is valid, each after that invite.
+static void reply_unseated(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    const struct directory *directory = &api->self->directory;
+    for (const struct directory_record *record = tree_find_first(&directory->inactive); record;
+         record = tree_find_after(&directory->inactive, &record->id)) {
+        const struct directory_record *invite =
+            record->kind == ENVELOPE_ADMISSION
+                ? tree_find(&directory->records, &record->body.admission.invite)
+                : NULL;
+        if (!invite || !node_id_equal(&invite->signer, signer))
+            continue;
+        reply_with_id(api, client, &invite->id, directory_record_bytes(invite));
+        reply_with_id(api, client, &record->id, directory_record_bytes(record));
+    }
+}
+
 // Sends the revocations of tokens that `signer` signed. Without them, those tokens would be valid again.
 static void reply_revocations(struct api *api, uint64_t client, const struct node_id *signer)
 {
@@ -119,6 +136,7 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
         reply_jobs(api, client, &signer);
         reply_outlines(api, client, &signer);
         reply_nodes(api, client, &signer);
+        reply_unseated(api, client, &signer);
         reply_revocations(api, client, &signer);
     }
     answer_last(api->answers, client, 0, "%s", "");
