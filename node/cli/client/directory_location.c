@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/ssh_tunnel.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "proto/base/name_validation.h"
@@ -135,4 +136,10 @@ const char *location_user(void)
     if (!caller || strcmp(caller, "root") == 0 || !name_is_user(bytes_of_text(caller)))
         return NULL;
     return caller;
+}
+
+char *location_operator_key(const struct command_line *line, const char *keys)
+{
+    const char *chosen = command_line_find(line, "operator");
+    return chosen ? base_copy_text(chosen) : keystore_path(keys, KEYSTORE_OPERATOR_FILE);
 }

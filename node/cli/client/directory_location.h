@@ -30,6 +30,9 @@ const char *location_owner(const char *directory); // the user who owns an agent
 // of the fleet id>. Under sudo that is in the caller's home, unless root has this directory. The caller frees
 // it.
 char *location_keys(const struct command_line *line, const struct fleet_id *fleet);
+// Returns the operator key's path: --operator, else the file in the key directory `keys`. The caller frees
+// it.
+char *location_operator_key(const struct command_line *line, const char *keys);
 // Returns the login name of the effective user, or the numeric uid if the user has no passwd entry.
 const char *location_login(void);
 

@@ -32,6 +32,7 @@ enum seen_kind { // the numbers are part of the file's format
     // By such a key and an incarnation, the highest version and the latest stamp that the user has signed
     SEEN_OWN_VERSION = 16,
     SEEN_OWN_STAMP = 17,
+    SEEN_PATTERN = 18, // by signer, job and a `collect` pattern that the user has chosen; the mark is 1
 };
 
 struct seen_versions;

@@ -36,8 +36,7 @@ static int load_key(const struct command_line *line, const struct trust *trust, 
 {
     struct keystore_text file;
     const char *chosen = command_line_find(line, "operator");
-    AUTO_FREE char *path =
-        chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_OPERATOR_FILE);
+    AUTO_FREE char *path = location_operator_key(line, trust->keys);
     int status;
     if (!chosen && access(path, F_OK))
         status = print_failure(
@@ -453,6 +452,20 @@ static int check_adopted_files(const struct signer *signer, const struct definit
                          name_short_job(job));
 }
 
+// A `collect` pattern is the user's if it is on the command line, or if `origin` has none of anybody else.
+static void remember_patterns(const struct signer *signer, const struct definition *job,
+                              const struct gate_origin *origin)
+{
+    const bool is_own = origin->patterns == GATE_PATTERNS_NONE ||
+                        (origin->patterns == GATE_PATTERNS_TYPED && !origin->is_adopted);
+    for (size_t i = 0; i < job->files.collect_count && !is_dry_run(signer); i++) {
+        const char *pattern =
+            is_own ? job->files.collect[i] : command_line_find_nth(signer->line, "collect", i);
+        if (pattern)
+            gate_remember_pattern(signer->trust, &signer->operator_->id, job, pattern);
+    }
+}
+
 static int draft_definition(const struct signer *signer, struct definition *definition,
                             const struct gate_origin *origin, struct buffer *out)
 {
@@ -466,6 +479,7 @@ static int draft_definition(const struct signer *signer, struct definition *defi
         RETURN_IF_ERROR(check_adopted_files(signer, definition, &source));
     }
     RETURN_IF_ERROR(gate_pass_job(signer->line, &source, definition));
+    remember_patterns(signer, definition, &source);
     if (!transient_is_job(definition->name))
         definition->version =
             outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),

@@ -11,6 +11,7 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
+#include "proto/record/transient_job.h"
 
 struct gate_origin gate_origin_of(const struct trust *trust, const struct node_id *signer,
                                   const struct record_id *id, enum permission permission)
@@ -24,6 +25,24 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
                                 .is_denied = permission != PERMISSION_GRANTED || was_revoked};
 }
 
+static uint64_t key_of_pattern(const struct node_id *signer, const struct definition *job,
+                               const char *pattern)
+{
+    char name[NAME_JOB_SIZE]; // the chunks of a batch count as one
+    transient_strip(job->name, name);
+    AUTO_FREE char *owner =
+        print_new("%s %s/%s", print_hex(signer, sizeof *signer).text, job->namespace_name, name);
+    return seen_key(SEEN_PATTERN, owner, pattern);
+}
+
+void gate_remember_pattern(const struct trust *trust, const struct node_id *signer,
+                           const struct definition *job, const char *pattern)
+{
+    for (size_t i = 0; i < job->files.collect_count; i++)
+        if (strcmp(job->files.collect[i], pattern) == 0)
+            seen_raise(trust->seen, key_of_pattern(signer, job, pattern), 1);
+}
+
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version)
 {
     const struct definition *job = &version->definition;
@@ -33,6 +52,10 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
     snprintf(origin.subject, sizeof origin.subject, "version %llu of %s", (unsigned long long)job->version,
              name_short_job(name));
     origin.attached = job->files.attached;
+    for (size_t i = 0; i < job->files.collect_count && origin.patterns != GATE_PATTERNS_UNKNOWN; i++)
+        origin.patterns = seen_get(trust->seen, key_of_pattern(&origin.key, job, job->files.collect[i]))
+                              ? GATE_PATTERNS_TYPED
+                              : GATE_PATTERNS_UNKNOWN;
     origin.is_outdated =
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name)) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, job->namespace_name, job->name));

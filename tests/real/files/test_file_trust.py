@@ -40,6 +40,16 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
         self.sh("test ! -e d; katydid fetch j new; katydid fetch j new; katydid fetch j . --expect d")
 
+    def test_signing_again_makes_no_pattern_the_users(self):
+        self.sh(f"katydid add j $U --operator {self.a.operator('bob')} --directory $PWD/src --collect d -- true; katydid run j --wait")
+        for edit in ("set j --note one", "set j --note two", "export j | sed 's/note: two/note: three/' >j.yaml; katydid apply j.yaml",
+                     "set j --collect d/kept; mkdir own; katydid fetch j own; katydid revert j"):
+            self.sh(f"katydid {edit}")
+            self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
+        self.sh("test ! -e d; katydid fetch j . --expect d; katydid set j --note four; katydid fetch j .")
+        self.sh("katydid add k $U --directory $PWD/src --collect d -- true; katydid run k --wait; katydid fetch k .; "
+                "katydid export k | sed -E 's,\\bd(]?)$,d/kept\\1,' | tee k.yaml | grep d/kept; katydid apply k.yaml; katydid fetch k .")
+
     def test_fetch_knows_the_jobs_name_and_says_when_it_is_removed(self):
         self.sh("mkdir src/main; touch src/main/j.txt; katydid add j $U --directory $PWD --collect 'src/$KATYDID_JOB.txt' -- true; "
                 "katydid run j --wait; katydid fetch j; test -e fetched-j/src/main/j.txt; katydid rm j")

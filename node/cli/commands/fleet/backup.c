@@ -10,6 +10,7 @@
 
 #include "node/cli/client/backup_inventory.h"
 #include "node/cli/client/change_list.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/safe_path.h"
@@ -82,8 +83,7 @@ static int add_key(struct backup *backup)
     const char *chosen = command_line_find(backup->line, "operator");
     struct keystore_text file;
     struct keystore_key key;
-    AUTO_FREE char *path =
-        chosen ? base_copy_text(chosen) : keystore_path(backup->session.trust.keys, KEYSTORE_OPERATOR_FILE);
+    AUTO_FREE char *path = location_operator_key(backup->line, backup->session.trust.keys);
     if (command_line_has(backup->line, "no-key") || (!chosen && access(path, F_OK) != 0))
         return COMMAND_DONE;
     int status = keystore_read(path, &file, &key);

@@ -160,9 +160,9 @@ static int load_key(struct restoring *restoring, struct keystore_key *ret_key)
 {
     const char *chosen = command_line_find(restoring->line, "operator");
     const struct bytes saved = find_item(&restoring->archive, ARCHIVE_KEY);
-    AUTO_FREE char *own = keystore_path(restoring->session.trust.keys, KEYSTORE_OPERATOR_FILE);
+    AUTO_FREE char *own = location_operator_key(restoring->line, restoring->session.trust.keys);
     if (chosen || access(own, F_OK) == 0)
-        return keystore_load(chosen ? chosen : own, ret_key);
+        return keystore_load(own, ret_key);
     if (!saved.size || saved.size >= sizeof restoring->key.text)
         return print_failure(
             "%s contains no operator key, and one is needed to admit this machine: use --operator FILE",

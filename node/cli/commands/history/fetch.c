@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/batch_view.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/sign_gate.h"
@@ -72,9 +73,7 @@ static uint64_t key_of_folder(const struct fetching *fetching)
 
 static bool is_users_key(const struct fetching *fetching, const struct node_id *signer)
 {
-    const char *chosen = command_line_find(fetching->line, "operator");
-    AUTO_FREE char *path = chosen ? base_copy_text(chosen)
-                                  : keystore_path(fetching->session->trust.keys, KEYSTORE_OPERATOR_FILE);
+    AUTO_FREE char *path = location_operator_key(fetching->line, fetching->session->trust.keys);
     struct keystore_key key;
     if (access(path, R_OK) != 0 || keystore_read_public(path, &key) != COMMAND_DONE)
         return false;
@@ -91,9 +90,10 @@ static int check_folder(const struct fetching *fetching)
     if (!fetching->is_users_folder || seen_get(session->trust.seen, key_of_folder(fetching)))
         return COMMAND_DONE;
     if (!gate_warn(&origin)) {
-        if (is_users_key(fetching, &origin.key))
+        if (origin.patterns != GATE_PATTERNS_UNKNOWN && is_users_key(fetching, &origin.key))
             return COMMAND_DONE;
-        print_notice("%s has chosen which files %s collects", origin.author, origin.subject);
+        print_notice("%s, by %s, collects files that you have not named on this machine", origin.subject,
+                     origin.author);
     }
     return print_failure("%s exists; name a new folder, or the files with --expect GLOB",
                          fetching->destination.path);
@@ -109,8 +109,12 @@ static int expect_files(struct fetching *fetching, const char *job)
     RETURN_IF_ERROR(session_find_job(fetching->session, job));
     *expected = (struct expected_files){0};
     for (const char *glob; (glob = command_line_find_nth(fetching->line, "expect", typed_count));
-         typed_count++)
+         typed_count++) {
         expected_add(expected, glob, fetching->arena);
+        if (fetching->session->view.row)
+            gate_remember_pattern(&fetching->session->trust, &fetching->session->view.signed_.signer_id,
+                                  definition, glob);
+    }
     if (!typed_count && !fetching->session->view.row)
         return print_status(COMMAND_NOT_FOUND,
                             "job %s was removed; name the files that it collected with --expect GLOB",
