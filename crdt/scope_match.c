@@ -42,7 +42,7 @@ bool scope_has_priority(const struct scope *scope, uint32_t priority)
 bool scope_limits_jobs(const struct scope *scope)
 {
     return !scope_has_namespace(scope, "*") || !scope_has_user(scope, "*") || scope->labels.count ||
-           scope->slots || scope->max_priority;
+           scope->slots || scope->resources.count || scope->max_priority;
 }
 
 bool scope_is_unrestricted(const struct scope *scope)

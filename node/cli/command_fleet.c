@@ -220,6 +220,8 @@ static const struct command_option KEY[] = {
      .default_text = "all", .is_repeatable = true},
     {"slots", "N", .help = "grant: most slots that the key's jobs may hold on one node",
      .default_text = "all"},
+    {"resource", "K=V", .help = "grant: the same for cpu, memory or a named resource, like gpu=1",
+     .default_text = "all", .is_repeatable = true},
     {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
     {"triggers", "N", .help = "grant: most triggers, and runs per second, of a key with other limits",
      .default_text = "1000"},

@@ -148,6 +148,9 @@
         "fix or pause the failing jobs that `katydid jobs` lists") \
     ROW(OVERDUE, OTHER, "overdue since {since:time}: {cause:reason}^katydid queue") \
     ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
+    ROW(OVERDUE_OTHER_KEY, OTHER, \
+        "a run is waiting for {resource} that key {key} holds|; limit it with " \
+        "`katydid key grant {key} --resource {resource}=AMOUNT`, and cancel its runs") \
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \
     ROW(OVERDUE_CONDITIONS, OTHER, "a run is waiting for its conditions") \
     ROW(OVERDUE_FILES, OTHER, "a run is waiting for its files") \
@@ -209,6 +212,7 @@
     ROW(NO_NODE_LEFT, NO_NODE, "no eligible node is left for the run") \
     /* Occurrences that did not run */ \
     ROW(WAITS_FOR_TURN, OTHER, "the job's earlier runs") \
+    ROW(WAITS_FOR_KEY_LIMIT, OTHER, "its key's limit of {resource}={amount} per node|; see `katydid key list`") \
     ROW(WAITS_FOR_RATE, OTHER, "the job's rate limit") \
     ROW(WAITS_FOR_TIME, OTHER, "the end of its delay") \
     ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \

@@ -53,6 +53,7 @@ static const struct codec_field SCOPE_FIELDS[] = {
     CODEC_NUMBER(410, struct scope, slots, 0, LIMIT_RUNNING_COUNT_MAX),
     CODEC_NUMBER(411, struct scope, max_priority, 0, 100),
     CODEC_NUMBER(1180, struct scope, triggers, 0, INT32_MAX),
+    RESOURCES_ROW(1181, struct scope, resources),
 };
 static const struct codec_record SCOPE = {CODEC_ROWS(SCOPE_FIELDS, struct scope), .read = scope_check};
 

@@ -12,6 +12,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
+#include "proto/record/resources.h"
 
 enum {
     AUTHORITY_MALFORMED = 1,
@@ -50,9 +51,10 @@ struct scope {
     size_t action_count;
     const char *const *users;
     size_t user_count;
-    uint32_t slots;        // most slots that the operator's jobs may hold on one node, or 0 for no limit
-    uint32_t max_priority; // 1 + the highest priority of the operator's jobs, or 0 for no limit
-    uint32_t triggers;     // see scope_trigger_limit(); 0 for the default
+    uint32_t slots;             // most slots that the operator's jobs may hold on one node, or 0 for no limit
+    uint32_t max_priority;      // 1 + the highest priority of the operator's jobs, or 0 for no limit
+    uint32_t triggers;          // see scope_trigger_limit(); 0 for the default
+    struct resources resources; // like `slots`, for other resources; an unlisted one has no limit
 };
 
 enum authority_change {

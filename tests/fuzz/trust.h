@@ -46,7 +46,7 @@ static inline struct authority_entry trust_operator(uint8_t number)
     static const struct fleet_id none;
     struct authority_entry entry = {.change = AUTHORITY_OPERATOR};
     entry.operator_.key = trust_signer(&none, number).key;
-    entry.operator_.scope = (struct scope){all, 1, {0}, all, 1, all, 1, 0, 0, 0};
+    entry.operator_.scope = (struct scope){all, 1, {0}, all, 1, all, 1, 0, 0, 0, {0}};
     memcpy(entry.operator_.name, "somebody", 9);
     return entry;
 }

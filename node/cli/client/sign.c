@@ -243,6 +243,15 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
         return print_failure(
             "%s demands more slots than the %u per node that your key allows; lower its `demand`", job,
             scope->slots);
+    for (size_t i = 0; i < scope->resources.count; i++) {
+        const struct resources_item *limit = &scope->resources.items[i];
+        char amount[RESOURCES_TEXT_SIZE];
+        resources_print(limit, false, amount);
+        if (resources_amount(&definition->demand, limit->name) > limit->amount)
+            return print_failure(
+                "%s demands more %s than the %s per node that your key allows; lower its `demand`", job,
+                limit->name, amount);
+    }
     return require_labels(job, &scope->labels, arena, &definition->where);
 }
 

@@ -1,6 +1,9 @@
 #include "node/io/json/json_document.h"
 
+#include <string.h>
+
 #include "node/calendar/instant.h"
+#include "proto/record/resources.h"
 
 json_t *document_bytes(struct bytes text)
 {
@@ -60,6 +63,18 @@ json_t *document_texts(const char *const *texts, size_t count)
     for (size_t i = 0; i < count; i++)
         json_array_append_new(list, document_text(texts[i]));
     return list;
+}
+
+json_t *document_resources(const struct resources *resources)
+{
+    json_t *amounts = json_object();
+    for (size_t i = 0; i < resources->count; i++) {
+        const struct resources_item *item = &resources->items[i];
+        bool is_cpu = strcmp(item->name, RESOURCES_CPU) == 0;
+        json_object_set_new(amounts, item->name,
+                            is_cpu ? json_real((double)item->amount / 1000) : document_number(item->amount));
+    }
+    return amounts;
 }
 
 json_t *document_labels(const struct labels *labels)

@@ -8,6 +8,7 @@
 #include <jansson.h>
 
 #include "proto/record/ledger_records.h"
+#include "proto/record/resources.h"
 
 json_t *document_text(const char *text);   // Returns a JSON string. Invalid UTF-8 is replaced by U+FFFD.
 json_t *document_bytes(struct bytes text); // like document_text, for arbitrary bytes
@@ -19,7 +20,8 @@ json_t *document_number(uint64_t number); // saturates at INT64_MAX
 // Returns the name of the outcome, or JSON null if the run has not ended.
 json_t *document_outcome(enum ledger_status status);
 json_t *document_texts(const char *const *texts, size_t count);
-json_t *document_labels(const struct labels *labels); // {"key": "value", ...}
+json_t *document_labels(const struct labels *labels);          // {"key": "value", ...}
+json_t *document_resources(const struct resources *resources); // cpu in cores
 
 // Appends the value as compact JSON on one line, and drops the reference.
 void document_append(json_t *value, struct buffer *out);

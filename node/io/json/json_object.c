@@ -192,21 +192,9 @@ void object_labels(struct object out, const char *key, const struct labels *labe
     PUT(out, key, MAP_OF(TEXT), document_labels(labels));
 }
 
-static json_t *resources_value(const struct resources *resources)
-{
-    json_t *amounts = json_object();
-    for (size_t i = 0; i < resources->count; i++) {
-        const struct resources_item *item = &resources->items[i];
-        bool is_cpu = strcmp(item->name, RESOURCES_CPU) == 0;
-        json_object_set_new(amounts, item->name,
-                            is_cpu ? json_real((double)item->amount / 1000) : document_number(item->amount));
-    }
-    return amounts;
-}
-
 void object_resources(struct object out, const char *key, const struct resources *resources)
 {
-    PUT(out, key, MAP_OF("{\"type\":\"number\"}"), resources_value(resources));
+    PUT(out, key, MAP_OF("{\"type\":\"number\"}"), document_resources(resources));
 }
 
 // ---- arrays ----

@@ -3,6 +3,7 @@ import os
 
 import fleet
 import fleet_case
+import released
 from three_nodes import Mark, ThreeNodeCase
 
 NEVER = ["--at", "in 9h"]
@@ -112,7 +113,7 @@ class OneNode(GrantCase):
     def setUp(self):
         self.one = self.fleet.node("one")
         self.one.init()
-        self.one.start("--slots", "4")
+        self.one.start("--slots", "4", "--resource", "gpu=3")
 
     def queue(self):
         return {run["job"]: run for run in self.one.ask("queue")["items"][0]["runs"]}
@@ -163,6 +164,37 @@ class OneNode(GrantCase):
         self.one.run("key", "grant", "bob", "--slots", "all")
         self.release("lab/second")
         self.release("lab/first")
+
+    def test_resources_of_a_key(self):
+        bob = self.grant("bob", "--resource", "gpu=2")
+        self.one.run("key", "grant", "bob", "--resource", "memory=1G")
+        self.assertIn("use gpu=2 per node; use memory=1G per node", self.one.run("key", "list").stdout)
+        self.assertIn("more gpu", bob("add", "x", *fleet.USER, "--demand", "gpu=3", "--", "true", status=fleet.FAILED).stderr)
+        self.assertEqual(self.hold(bob, "first", "--demand", "gpu=1")["state"], "running")
+        self.assertEqual(self.hold(bob, "second", "--demand", "gpu=2")["state"], "waiting")
+        self.assertIn("limit of gpu=2 per node", self.one.run("why", "second").stdout)
+        self.assertEqual(self.hold(self.one.run, "own", "--demand", "gpu=2")["state"], "running")
+        self.one.run("key", "grant", "bob", "--resource", "all")
+        for job in ("own", "second", "first"):
+            self.release(job)
+
+    def test_key_that_holds_a_resource_is_named(self):
+        self.hold(self.grant("bob", "--namespace", "lab"), "lab/sit", "--demand", "gpu=3")
+        self.hold(self.one.run, "own", "--demand", "gpu=1", "--expect-within", "1s")
+        fleet.wait_until(lambda: "overdue since" in self.one.run("status", status=None).stdout, 60, "the job is overdue")
+        self.assertIn("key grant bob --resource gpu=", self.one.run("status", status=None).stdout)
+        self.release("lab/sit")
+        self.release("own")
+
+
+class Mixed(GrantCase):
+    @released.may_join
+    def test_new_limits_need_upgraded_nodes(self):
+        one = self.fleet.first_node()
+        self.fleet.join("elder", one, binary=released.binary("1.1.0"))
+        one.operator("bob", "--namespace", "lab")
+        for limit in ("--triggers=5", "--resource=gpu=1"):
+            self.assertIn("elder", one.run("key", "grant", "bob", limit, status=fleet.FAILED).stderr)
 
 
 class ThreeNodes(ThreeNodeCase):

@@ -179,7 +179,7 @@ static void expulsion_needs_an_unrestricted_key(void **state)
     (void)state;
     static const char *const all[] = {"*"};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
-    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0, 0};
+    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0, 0, {0}};
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     assert_int_equal(submit(sign_expulsion(&carol, FIRST, NULL)), DIRECTORY_OUT_OF_SCOPE);
     assert_false(node(FIRST)->is_expelled);

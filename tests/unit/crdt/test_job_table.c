@@ -95,7 +95,7 @@ static void an_operator_stays_within_its_scope(void **state)
 {
     (void)state;
     static const char *const namespaces[] = {"main"}, *const actions[] = {"pause"}, *const users[] = {"ops"};
-    struct scope scope = {namespaces, 1, {0}, actions, 1, users, 1, 0, 0, 0};
+    struct scope scope = {namespaces, 1, {0}, actions, 1, users, 1, 0, 0, 0, {0}};
     support_trust_entry(&fx.trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     struct envelope_signer carol = support_signer(&fx.trust.fleet, SUPPORT_CAROL);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1)), 0);
@@ -113,7 +113,7 @@ static void the_user_of_a_definition_is_part_of_the_scope(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"}, *const users[] = {"nobody"}, *const others[] = {"root"};
-    struct scope scope = {all, 1, {0}, all, 1, users, 1, 0, 0, 0};
+    struct scope scope = {all, 1, {0}, all, 1, users, 1, 0, 0, 0, {0}};
     support_trust_entry(&fx.trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     struct envelope_signer carol = support_signer(&fx.trust.fleet, SUPPORT_CAROL);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &carol, "backup", 1, 1)), 0);

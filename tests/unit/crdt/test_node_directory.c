@@ -187,7 +187,7 @@ static void invite_needs_an_operator_with_matching_scope(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"}, *const actions[] = {"define"};
-    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0, 0};
+    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0, 0, {0}};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     struct invite invite = an_invite(FIRST);
     assert_int_equal(submit(support_sign_invite(&carol, &invite)), DIRECTORY_SIGNER_UNKNOWN);
@@ -318,11 +318,11 @@ static void node_record_needs_an_unrestricted_key(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"}, *const one[] = {"invite"};
-    const struct scope scopes[] = {{all, 1, munich, all, 1, all, 1, 0, 0, 0},
-                                   {one, 1, {0}, all, 1, all, 1, 0, 0, 0},
-                                   {all, 1, {0}, one, 1, all, 1, 0, 0, 0},
-                                   {all, 1, {0}, all, 1, one, 1, 0, 0, 0},
-                                   {all, 1, {0}, all, 1, all, 1, 4, 0, 0}};
+    const struct scope scopes[] = {{all, 1, munich, all, 1, all, 1, 0, 0, 0, {0}},
+                                   {one, 1, {0}, all, 1, all, 1, 0, 0, 0, {0}},
+                                   {all, 1, {0}, one, 1, all, 1, 0, 0, 0, {0}},
+                                   {all, 1, {0}, all, 1, one, 1, 0, 0, 0, {0}},
+                                   {all, 1, {0}, all, 1, all, 1, 4, 0, 0, {0}}};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     for (size_t i = 0; i < COUNT_OF(scopes); i++) {
         support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scopes[i]), NULL);

@@ -437,7 +437,7 @@ static void a_signer_whose_scope_narrows(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"}, *const pause_only[] = {"pause"};
-    struct scope narrow = {all, 1, {0}, pause_only, 1, all, 1, 0, 0, 0};
+    struct scope narrow = {all, 1, {0}, pause_only, 1, all, 1, 0, 0, 0, {0}};
     struct table table;
     define(&fx.bob, "job", 1, 1, 0);
     struct record_id early = define(&fx.alice, "job", 1, 2, 10);

@@ -70,6 +70,11 @@ static void describe_jobs(const struct scope *scope, struct buffer *out)
         add_list(out, "; define them for user", scope->users, scope->user_count);
     if (scope->slots)
         buffer_add_format(out, "; use %u slot%s per node", scope->slots, scope->slots == 1 ? "" : "s");
+    for (size_t i = 0; i < scope->resources.count; i++) {
+        char amount[RESOURCES_TEXT_SIZE];
+        resources_print(&scope->resources.items[i], true, amount);
+        buffer_add_format(out, "; use %s=%s per node", scope->resources.items[i].name, amount);
+    }
     if (scope->max_priority)
         buffer_add_format(out, "; use priorities up to %u", scope->max_priority - 1);
     if (scope->triggers && scope_limits_jobs(scope))
@@ -122,6 +127,7 @@ static json_t *operator_document(const struct authority_log_operator *operator_)
     json_object_set_new(object, "labels", document_labels(&grant->scope.labels));
     json_object_set_new(object, "slots",
                         grant->scope.slots ? document_number(grant->scope.slots) : json_null());
+    json_object_set_new(object, "resources", document_resources(&grant->scope.resources));
     json_object_set_new(object, "max_priority",
                         grant->scope.max_priority ? document_number(grant->scope.max_priority - 1)
                                                   : json_null());

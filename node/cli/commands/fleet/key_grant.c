@@ -11,6 +11,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/fleet/key.h"
+#include "node/cli/commands/fleet/min_version.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/options/option.h"
@@ -341,6 +342,34 @@ static int read_queue_limits(const struct command_line *line, struct scope *scop
     return COMMAND_DONE;
 }
 
+// Changes the limits that --resource names, and keeps the others. `all` removes them.
+static int read_resources(const struct command_line *line, struct arena *arena, struct resources *limits)
+{
+    arena->ceiling = SIZE_MAX;
+    struct resources_item *items = arena_alloc(arena, RESOURCES_COUNT_MAX, sizeof *items), item;
+    for (size_t i = 0; i < limits->count; i++)
+        items[i] = limits->items[i];
+    limits->items = items;
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, "resource", i)); i++) {
+        if (strcmp(text, "all") == 0) {
+            limits->count = 0;
+            continue;
+        }
+        const char *why = resources_parse_pair(text, &item);
+        if (why || strcmp(item.name, RESOURCES_SLOTS) == 0)
+            return print_usage("--resource %.40s: %s", text, why ? why : "use --slots");
+        size_t at = 0;
+        while (at < limits->count && strcmp(items[at].name, item.name) != 0)
+            at++;
+        if (at == RESOURCES_COUNT_MAX)
+            return print_usage("a key can have limits on at most %d resources", RESOURCES_COUNT_MAX);
+        items[at] = item;
+        limits->count += at == limits->count;
+    }
+    return COMMAND_DONE;
+}
+
 // Keeps a grant from allowing more than its options suggest. --label and --user limit only the key's own
 // commands, and `invite` concerns nodes, which belong to no namespace.
 static int apply_limit_rules(const struct command_line *line, struct scope *scope)
@@ -355,7 +384,7 @@ static int apply_limit_rules(const struct command_line *line, struct scope *scop
                            "'*' to allow that for all jobs",
                            has_label ? "label" : "user");
     const bool has_limit = has_label || has_user || has_namespace || command_line_has(line, "slots") ||
-                           command_line_has(line, "max-priority");
+                           command_line_has(line, "max-priority") || command_line_has(line, "resource");
     if (has_limit && scope_limits_jobs(scope) && !command_line_has(line, "action") &&
         scope_has_action(scope, "*")) {
         scope->actions = JOB_ACTIONS;
@@ -380,11 +409,12 @@ static int read_scope(const struct command_line *line, struct granting *granting
     RETURN_IF_ERROR(read_words(line, "action", &granting->arena, &actions));
     RETURN_IF_ERROR(check_actions(&actions));
     RETURN_IF_ERROR(read_words(line, "user", &granting->arena, &users));
-    *scope = (struct scope){namespaces.items,    namespaces.count, scope->labels, actions.items,
-                            actions.count,       users.items,      users.count,   scope->slots,
-                            scope->max_priority, scope->triggers};
+    *scope = (struct scope){namespaces.items,    namespaces.count, scope->labels,   actions.items,
+                            actions.count,       users.items,      users.count,     scope->slots,
+                            scope->max_priority, scope->triggers,  scope->resources};
     RETURN_IF_ERROR(option_labels(line, &granting->arena, &scope->labels));
     RETURN_IF_ERROR(read_queue_limits(line, scope));
+    RETURN_IF_ERROR(read_resources(line, &granting->arena, &scope->resources));
     RETURN_IF_ERROR(apply_limit_rules(line, scope));
     RETURN_IF_ERROR(option_count(line, "triggers", INT32_MAX, &scope->triggers));
     if (command_line_has(line, "triggers") && !scope_limits_jobs(scope))
@@ -452,6 +482,10 @@ int key_grant(const struct command_line *line)
     RETURN_IF_ERROR(select_operator(line, &granting));
     RETURN_IF_ERROR(read_scope(line, &granting));
     RETURN_IF_ERROR(check_repeated(&granting));
+    // An older node would reject the entry, and so miss all later ones.
+    if (command_line_has(line, "triggers") ||
+        (command_line_has(line, "resource") && granting.entry.operator_.scope.resources.count))
+        RETURN_IF_ERROR(min_version_check_nodes(&granting.session, "1.2.0"));
     RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, command_line_has(line, "force"), &root));
     const struct node_id id = node_id_of(&granting.entry.operator_.key);
     const bool may_void = changes_scope(&granting);

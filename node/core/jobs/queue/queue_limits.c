@@ -3,8 +3,50 @@
 // A run may exceed a quota that was lowered after its arrival, but only alone.
 static bool exceeds_quota(const struct queue_lane *lane)
 {
-    return lane->quota.slots && lane->quota_used &&
-           lane->quota_used + lane->demand.of[QUEUE_SLOTS] > lane->quota.slots;
+    return lane->quota.slots && lane->quota_used.of[QUEUE_SLOTS] &&
+           lane->quota_used.of[QUEUE_SLOTS] + lane->demand.of[QUEUE_SLOTS] > lane->quota.slots;
+}
+
+int queue_find_excess(const struct queue_lane *lane, const struct queue_amounts *more)
+{
+    for (int kind = 0; lane->quota.is_limited && kind < lane->kind_end; kind++)
+        if (lane->demand.of[kind] && lane->quota_max.of[kind] &&
+            lane->quota_used.of[kind] + more->of[kind] > lane->quota_max.of[kind])
+            return kind;
+    return -1;
+}
+
+bool queue_may_reserve(struct queue *queue, const struct queue_lane *lane)
+{
+    struct queue_amounts wanted = lane->quota_wanted;
+    for (int kind = QUEUE_CPU; kind < lane->kind_end; kind++)
+        wanted.of[kind] += lane->demand.of[kind];
+    const bool has_excess = queue_find_excess(lane, &wanted) >= 0;
+    // Entries that reserve nothing count too, so that queue_is_barred() ends the search among them.
+    wanted.of[QUEUE_SLOTS] += lane->quota.slots ? lane->demand.of[QUEUE_SLOTS] : has_excess;
+    for (size_t i = 0; lane->quota.is_limited && i < queue->lane_count; i++)
+        if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
+            queue->lanes[i]->quota_wanted = wanted;
+    return !has_excess && (!lane->quota.slots ||
+                           lane->quota_used.of[QUEUE_SLOTS] + wanted.of[QUEUE_SLOTS] <= lane->quota.slots);
+}
+
+const struct node_id *queue_find_holder(const struct queue *queue, const struct queue_lane *lane,
+                                        const char **ret_resource)
+{
+    for (int kind = QUEUE_CPU; kind < lane->kind_end; kind++) {
+        const int64_t demand = lane->demand.of[kind];
+        if (!queue->names[kind][0] || !demand || demand <= queue->free.of[kind])
+            continue;
+        *ret_resource = queue->names[kind];
+        for (size_t i = 0; i < queue->lane_count; i++) {
+            const struct queue_lane *other = queue->lanes[i];
+            if (other->quota_used.of[kind] && !other->quota_max.of[kind] &&
+                !node_id_equal(&other->quota.signer, &lane->quota.signer))
+                return &other->quota.signer;
+        }
+    }
+    return NULL;
 }
 
 static bool leaves_last_slot(const struct queue *queue, const struct queue_lane *lane)
@@ -36,8 +78,9 @@ bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_en
 bool queue_is_barred(const struct queue *queue, const struct queue_lane *lane,
                      const struct queue_amounts *free)
 {
-    return leaves_last_slot(queue, lane) || lane->quota_wanted > lane->quota.slots + QUEUE_PASS_COUNT_MAX ||
-           exceeds_quota(lane) ||
+    return leaves_last_slot(queue, lane) ||
+           lane->quota_wanted.of[QUEUE_SLOTS] > lane->quota.slots + QUEUE_PASS_COUNT_MAX ||
+           exceeds_quota(lane) || queue_find_excess(lane, &lane->demand) >= 0 ||
            (lane->demand.of[QUEUE_LIMITED_SLOTS] && free->of[QUEUE_LIMITED_SLOTS] <= 0);
 }
 

@@ -1,4 +1,4 @@
-// queue_limits.h - how many slots of a run queue a key with limits, or a webhook, may take.
+// queue_limits.h - how much of a run queue a key with limits, or a webhook, may take.
 #ifndef NODE_CORE_JOBS_QUEUE_QUEUE_LIMITS_H
 #define NODE_CORE_JOBS_QUEUE_QUEUE_LIMITS_H
 
@@ -9,9 +9,17 @@
 bool queue_awaits_quota(const struct queue_entry *entry);
 bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_entry *entry);
 bool queue_leaves_last_slot(const struct queue *queue, const struct queue_entry *entry); // as a webhook
+// Returns the kind of a resource, other than slots, that the lane demands and of which its key may not take
+// `more`, or -1. A demand above the limit waits: reducing it would give one device to two runs.
+int queue_find_excess(const struct queue_lane *lane, const struct queue_amounts *more);
 // Returns true if one of those keeps the lane's waiting entries from starting or reserving any of `free`.
 bool queue_is_barred(const struct queue *queue, const struct queue_lane *lane,
                      const struct queue_amounts *free);
+// Counts a waiting entry towards its key's quota, and returns true if it is within that.
+bool queue_may_reserve(struct queue *queue, const struct queue_lane *lane);
+// Returns another key with limits that holds a resource which the lane lacks, without a limit on it, or NULL.
+const struct node_id *queue_find_holder(const struct queue *queue, const struct queue_lane *lane,
+                                        const char **ret_resource);
 // Returns an equal part of the limited slots for each key with limits that has entries, or 0 without a second
 // one.
 int64_t queue_equal_share(const struct queue *queue);

@@ -59,14 +59,21 @@ static void use_quota(struct queue *queue, struct queue_lane *lane, int times)
     lane->started_count += times;
     for (size_t i = 0; lane->quota.is_limited && i < queue->lane_count; i++)
         if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
-            queue->lanes[i]->quota_used += times * lane->demand.of[QUEUE_SLOTS];
+            for (int kind = 0; kind < lane->kind_end; kind++)
+                queue->lanes[i]->quota_used.of[kind] += times * lane->demand.of[kind];
 }
 
-void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots)
+void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots,
+                     const struct resources *resources)
 {
+    struct queue_amounts max = {0};
+    for (int kind = QUEUE_CPU; kind < QUEUE_KIND_COUNT; kind++)
+        max.of[kind] = (int64_t)resources_amount(resources, queue->names[kind]);
     for (size_t i = 0; i < queue->lane_count; i++)
-        if (node_id_equal(&queue->lanes[i]->quota.signer, signer))
+        if (node_id_equal(&queue->lanes[i]->quota.signer, signer)) {
             queue->lanes[i]->quota.slots = slots;
+            queue->lanes[i]->quota_max = max;
+        }
     queue->next_move_ms = 0;
 }
 
@@ -87,7 +94,7 @@ static int compare_entry(const struct tree_node *node, const void *key)
 static struct queue_lane *lane_of(struct queue *queue, const struct queue_amounts *demand,
                                   const struct queue_quota *quota)
 {
-    int64_t quota_used = 0;
+    struct queue_amounts quota_used = {0};
     for (size_t i = 0; i < queue->lane_count; i++) {
         if (!node_id_equal(&queue->lanes[i]->quota.signer, &quota->signer))
             continue;
@@ -374,6 +381,7 @@ struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry
     struct queue_entry *entry = base_copy(of, sizeof *of);
     entry->gate = NULL;
     entry->lane = lane_of(queue, &of->lane->demand, &of->lane->quota);
+    entry->lane->quota_max = of->lane->quota_max;
     entry->lane->entry_count++;
     link_entry(queue, entry);
     return entry;
@@ -492,15 +500,6 @@ static enum queue_move freeze(struct queue *queue, const struct victim *victim, 
     return QUEUE_FREEZE;
 }
 
-// Counts a waiting entry towards its key's quota, and returns true if it is within that.
-static bool may_reserve(struct queue *queue, const struct queue_lane *lane)
-{
-    for (size_t i = 0; lane->quota.slots && i < queue->lane_count; i++)
-        if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
-            queue->lanes[i]->quota_wanted += lane->demand.of[QUEUE_SLOTS];
-    return !lane->quota.slots || lane->quota_used + lane->quota_wanted <= lane->quota.slots;
-}
-
 // Tries to start or resume `entry`. `free` holds the resources that the entries ahead of it have not
 // reserved. If these are not enough, freezes another run to make room, or else subtracts the entry's demand
 // from `free` so that later entries cannot take it.
@@ -522,7 +521,7 @@ static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry,
         if (victim.entry && fits(&freed, entry, SHARED))
             return freeze(queue, &victim, now_ms, ret_entry);
     }
-    if (is_new && !may_reserve(queue, entry->lane))
+    if (is_new && !queue_may_reserve(queue, entry->lane))
         return QUEUE_NONE;
     // Reserve a slot and cpu only if the entry's other resources are available. A frozen run may hold these
     // and needs a slot to finish, so reserving the slot could deadlock the two.
@@ -619,7 +618,8 @@ static struct queue_entry *find_backfill(const struct queue *queue)
     const int64_t share = queue_equal_share(queue);
     for (size_t i = 0; i < queue->lane_count; i++) {
         const struct queue_lane *lane = queue->lanes[i];
-        if (!lane->quota.is_limited || lane->quota_used + lane->demand.of[QUEUE_SLOTS] > share ||
+        if (!lane->quota.is_limited ||
+            lane->quota_used.of[QUEUE_SLOTS] + lane->demand.of[QUEUE_SLOTS] > share ||
             queue_is_barred(queue, lane, &for_limited))
             continue;
         entry = tree_find_first(&lane->waiting);
@@ -675,7 +675,7 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
     queue->next_move_ms = extra ? extra->extra_end_ms : UINT64_MAX;
     const enum queue_move made = move_in_order(queue, now_ms, ret_entry);
     for (size_t i = 0; i < queue->lane_count; i++)
-        queue->lanes[i]->quota_wanted = 0;
+        queue->lanes[i]->quota_wanted = (struct queue_amounts){0};
     struct queue_entry *backfill =
         made == QUEUE_NONE && queue->free.of[QUEUE_SLOTS] > 0 ? find_backfill(queue) : NULL;
     if (backfill) {

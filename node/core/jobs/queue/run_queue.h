@@ -10,7 +10,7 @@
 //   different demands. An entry waiting for memory or a named resource reserves no slot.
 // - A run that demands zero slots, as an alert does, does not wait behind others.
 // - Runs of keys with limits together hold all slots but one, and each key at most its quota. Frozen runs
-//   count towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
+//   count towards both. An entry that waits for either limit reserves nothing, so other keys' runs pass it.
 // - Such a key cannot keep slots idle. Its reservations bind no key without limits, and no other key below an
 //   equal share of the slots. It reserves no more than its quota. While it runs, keys without limits pass
 //   their own reservations: one run at a time, or freely if the demand cannot fit beside it.
@@ -57,9 +57,11 @@ struct queue_amounts {
 struct queue_lane {
     struct queue_amounts demand;
     struct queue_quota quota;
-    int64_t quota_used;   // slots that the running and frozen runs of the quota's key hold, in all lanes
-    int64_t quota_wanted; // by the waiting entries of that key that the present search has passed
-    int kind_end;         // the runs need no resource whose index is kind_end or higher
+    struct queue_amounts quota_max;  // the key's limits other than slots; 0 for none
+    struct queue_amounts quota_used; // by the running and frozen runs of the key, in all lanes
+    struct queue_amounts
+        quota_wanted; // by the waiting entries of that key that the present search has passed
+    int kind_end;     // the runs need no resource whose index is kind_end or higher
     double share;
     struct tree waiting, frozen; // owned: struct queue_entry, by key
     int started_count;           // entries that are running or frozen
@@ -101,8 +103,9 @@ void queue_init(struct queue *queue, const struct resources *capacity);
 void queue_deinit(struct queue *queue); // frees all entries; safe on a zeroed struct
 void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms);
 void queue_set_processes(struct queue *queue, uint32_t count);
-// Changes the slot limit of a key that has entries in the queue. Runs that have started are not affected.
-void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots);
+// Sets the limits of a key that has entries in the queue. Runs that have started are not affected.
+void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots,
+                     const struct resources *resources);
 
 // Adds a waiting run and returns its entry, which the queue owns. If the run requests more of a resource than
 // the node has, the request is reduced to that amount.

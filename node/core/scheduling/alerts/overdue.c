@@ -14,6 +14,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/services.h"
+#include "node/core/jobs/queue/queue_limits.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/run_outcome.h"
@@ -108,10 +109,17 @@ static int64_t owed_ms(const struct search *search, int64_t since_ms)
 
 // --- runs on this node ---
 
-static struct reason explain_wait(const struct jobs_pending *pending)
+static struct reason explain_wait(const struct schedule *schedule, const struct jobs_pending *pending)
 {
     if (pending->entry && pending->entry->is_gated)
         return reason_make(REASON_OVERDUE_GROUP, permits_group_name(permits_of(pending->entry)));
+    const char *resource = NULL;
+    const struct node_id *key =
+        pending->entry ? queue_find_holder(&schedule->jobs->queue, pending->entry->lane, &resource) : NULL;
+    const struct authority_log_operator *holder =
+        key ? authority_log_find_operator(&schedule->self->authority, key) : NULL;
+    if (holder)
+        return reason_make(REASON_OVERDUE_OTHER_KEY, resource, holder->name);
     if (pending->entry)
         return reason_make(REASON_OVERDUE_QUEUED);
     if (pending->progress.hold == ATTEMPT_HOLD_FILES)
@@ -144,7 +152,7 @@ static void find_waiting(struct search *search)
         const struct jobs_pending *pending = &list->items[i];
         const int64_t since_ms = waiting_since_ms(search, pending);
         if (is_late(search, owed_ms(search, since_ms)))
-            add(search, since_ms, explain_wait(pending).packed);
+            add(search, since_ms, explain_wait(search->schedule, pending).packed);
     }
 }
 

@@ -64,7 +64,10 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
         .is_guess = is_guess,
         .is_stated = length_ms != 0,
         .preemptible = is_free ? DEFINITION_PREEMPTIBLE_NO : definition->preemptible};
-    return queue_add(&schedule->jobs->queue, &params, &demand, schedule->self->now_ms);
+    struct queue_entry *entry = queue_add(&schedule->jobs->queue, &params, &demand, schedule->self->now_ms);
+    if (quota.is_limited)
+        queue_set_quota(&schedule->jobs->queue, &quota.signer, scope->slots, &scope->resources);
+    return entry;
 }
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)

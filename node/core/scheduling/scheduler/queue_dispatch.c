@@ -47,7 +47,7 @@ static void apply_setting(struct schedule *schedule)
     event_log_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
 }
 
-// Applies new entries of the authority log to the queue: the slot limits of keys, and the fleet's discipline.
+// Applies new entries of the authority log to the queue: the limits of keys, and the fleet's discipline.
 static void apply_authority(struct schedule *schedule)
 {
     const struct authority_log *log = &schedule->self->authority;
@@ -56,7 +56,8 @@ static void apply_authority(struct schedule *schedule)
     schedule->dispatch.generation = log->generation;
     for (size_t i = 0; i < log->operator_count; i++) {
         const struct node_id *signer = &log->operators[i].id;
-        queue_set_quota(&schedule->jobs->queue, signer, permission_find_scope(log, signer)->slots);
+        const struct scope *scope = permission_find_scope(log, signer);
+        queue_set_quota(&schedule->jobs->queue, signer, scope->slots, &scope->resources);
     }
     if (!schedule->dispatch.has_own_discipline)
         apply_setting(schedule);

@@ -184,6 +184,20 @@ static void fill_group(const struct schedule *schedule, const struct permit *per
     row->behind = permit->holder ? permit->holder : "";
 }
 
+static struct reason explain_limit(const struct queue *queue, const struct queue_entry *entry)
+{
+    const int kind =
+        entry->state == QUEUE_WAITING ? queue_find_excess(entry->lane, &entry->lane->demand) : -1;
+    if (kind < 0)
+        return queue_leaves_last_slot(queue, entry) ? reason_make(REASON_WAITS_FOR_WEBHOOK_SLOT)
+                                                    : (struct reason){0};
+    struct resources_item limit = {.amount = (uint64_t)entry->lane->quota_max.of[kind]};
+    char amount[RESOURCES_TEXT_SIZE];
+    memcpy(limit.name, queue->names[kind], sizeof limit.name);
+    resources_print(&limit, true, amount);
+    return reason_make(REASON_WAITS_FOR_KEY_LIMIT, limit.name, amount);
+}
+
 static void emit_entry(const struct schedule *schedule, const struct queue_view *view,
                        const struct forecast_item *item)
 {
@@ -191,6 +205,7 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                                                       [QUEUE_RUNNING] = CONTROL_RUNNING,
                                                       [QUEUE_FROZEN] = CONTROL_FROZEN};
     const struct queue_entry *entry = item->entry;
+    const struct reason limit = explain_limit(&schedule->jobs->queue, entry);
     struct control_reply reply = {
         .kind = CONTROL_REPLY_QUEUE_ENTRY,
         .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
@@ -205,9 +220,7 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .is_guess = item->is_guess,
                            .key_slots = queue_awaits_quota(entry) ? entry->lane->quota.slots : 0,
                            .is_slot_reserved = queue_awaits_limited_slots(&schedule->jobs->queue, entry),
-                           .waits_for = queue_leaves_last_slot(&schedule->jobs->queue, entry)
-                                            ? REASON_CONST(WAITS_FOR_WEBHOOK_SLOT)
-                                            : "",
+                           .waits_for = limit.packed,
                            .behind = item->behind ? job_name_of(item->behind) : "",
                            .behind_priority = item->behind ? item->behind->params.priority : 0}};
     fill_run(schedule, item->entry, &reply.is.queue_entry);

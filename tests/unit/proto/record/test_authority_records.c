@@ -111,7 +111,8 @@ static struct authority_entry good_operator(void)
                                            COUNT_OF(users),
                                            0,
                                            0,
-                                           0};
+                                           0,
+                                           {0}};
     entry.operator_.not_after_ms = SUPPORT_WALL_MS;
     return entry;
 }

@@ -72,12 +72,25 @@ static void a_key_waits_for_its_quota_while_others_pass(void **state)
     assert_move(2, QUEUE_START, other);
     assert_move(2, QUEUE_NONE, NULL);
     assert_true(queue_awaits_quota(second));
-    queue_set_quota(&queue, &first->params.quota.signer, 1);
+    queue_set_quota(&queue, &first->params.quota.signer, 1, &(struct resources){0});
     queue_remove(&queue, first);
     assert_move(3, QUEUE_START, second);
     assert_move(3, QUEUE_NONE, NULL);
-    queue_set_quota(&queue, &second->params.quota.signer, 3);
+    queue_set_quota(&queue, &second->params.quota.signer, 3, &(struct resources){0});
     assert_move(3, QUEUE_START, third);
+}
+
+static void a_key_reserves_no_more_of_a_resource_than_its_limit(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8 gpu=4 disk=2", "fifo");
+    assert_move(0, QUEUE_START, ADD("disk=2", 0, LONG));
+    const struct queue_entry *large = ADD("gpu=4", 1, LONG, KEY(1, 0));
+    (void)ADD("gpu=2 disk=1", 2, LONG, KEY(1, 0));
+    (void)ADD("gpu=2 disk=2", 3, LONG, KEY(1, 0));
+    queue_set_quota(&queue, &large->params.quota.signer, 0,
+                    &(struct resources){&(struct resources_item){"gpu", 2}, 1});
+    assert_move(4, QUEUE_START, ADD("slots=4 gpu=2", 4, LONG, KEY(2, 0))); // too large to pass reservations
 }
 
 static void limited_keys_leave_one_slot_whatever_they_queue(void **state)
@@ -575,6 +588,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_frozen_run_keeps_memory_and_named_resources),
         TEST(a_key_waits_for_its_quota_while_others_pass),
+        TEST(a_key_reserves_no_more_of_a_resource_than_its_limit),
         TEST(limited_keys_leave_one_slot_whatever_they_queue),
         TEST(only_runs_needing_other_resources_may_pass),
         TEST(demand_is_clamped_to_capacity),
