@@ -45,6 +45,7 @@ struct sim_inspect_node sim_inspect_node(const struct sim_node *node)
         .is_repair_wanted = core->ledger.anti_entropy.is_wanted,
         .is_repairing = core->ledger.anti_entropy.is_walking,
         .keeps_files = core->ledger.contents.keeper != NULL,
+        .swarm_count = core->ledger.contents.swarm_count,
     };
 }
 

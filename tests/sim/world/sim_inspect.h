@@ -34,6 +34,7 @@ struct sim_inspect_node {
     bool is_repair_wanted;  // a round of anti-entropy is pending
     bool is_repairing;      // one is in progress
     bool keeps_files;       // it has allocated the state for attached and collected files
+    size_t swarm_count;     // transfers of such files
 };
 
 struct sim_inspect_node sim_inspect_node(const struct sim_node *node);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "crdt/directory_node.h"
+#include "crdt/fair_share.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/runner_feed.h"
 #include "node/core/fleet/state/self.h"
@@ -72,6 +73,7 @@ struct keeper {
         struct kept_job *kept;
         struct lane *lane;
         struct node_id executor; // of the run that has collected the files, or zero
+        struct share_owner key;  // of the job
         bool is_handover;
     } fetches[3 * FETCH_COUNT];
     size_t fetch_count;
@@ -248,6 +250,21 @@ static void on_fetched(void *context, const struct content_result *result)
     wake(contents, 0);
 }
 
+// A fetch lasts as long as its source likes, so the last third of the slots is for nodes and restricted keys
+// that have none.
+static bool exceeds_share(const struct keeper *keeper, const struct keeper_fetch *fetch)
+{
+    for (size_t i = 0;
+         keeper->fetch_count + FETCH_COUNT >= COUNT_OF(keeper->fetches) && i < keeper->fetch_count; i++) {
+        const struct keeper_fetch *other = &keeper->fetches[i];
+        if (!node_id_is_zero(&fetch->executor) && node_id_equal(&fetch->executor, &other->executor))
+            return true;
+        if (fetch->key.class != SHARE_UNRESTRICTED && node_id_equal(&fetch->key.id, &other->key.id))
+            return true;
+    }
+    return false;
+}
+
 // Returns false if the fetch has to wait.
 static bool start(struct contents *contents, struct keeper_fetch fetch, const struct effect_file *file)
 {
@@ -261,6 +278,12 @@ static bool start(struct contents *contents, struct keeper_fetch fetch, const st
     fetch.kept->lacks_slot = fetch.since_ms < next_slot_ms(keeper);
     if (fetch.kept->lacks_slot)
         return false;
+    fetch.key = share_owner_of_key(&contents->self->authority,
+                                   &jobs_find_present(contents->jobs, request.job)->spec.signer);
+    if (exceeds_share(keeper, &fetch)) {
+        fetch.kept->review_ms = MIN_OF(fetch.kept->review_ms, fetch.since_ms + SLOW_MS);
+        return false;
+    }
     fetch.id = swarm_fetch(contents, &request, fetch.is_handover ? SWARM_TO_ALL_REPLICAS : SWARM_TO_SELF,
                            on_fetched, contents);
     fetch.lane->fetch_count++;

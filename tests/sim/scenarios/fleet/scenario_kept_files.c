@@ -5,6 +5,7 @@
 #include "tests/sim/world/sim_content.h"
 #include "tests/sim/world/sim_inspect.h"
 #include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_net.h"
 
 #include <stdio.h>
 
@@ -227,6 +228,40 @@ static void collected_files_reach_the_replicas_before_their_node_leaves(void **s
     scenario_end(sim);
 }
 
+static void one_slow_worker_leaves_fetch_slots_free(void **state)
+{
+    (void)state;
+    static const char *const NAMES[] = {"a", "b", "c", "d"};
+    struct sim *sim = scenario_begin_with_workers(1, 3, 1, "2026-09-22 10:00:00");
+    struct sim_node *peer = sim->nodes[0], *worker = sim->nodes[3];
+    struct sim_job job = JOB;
+    job.files = (struct definition_files){.collect = (const char *[]){"out"}, .collect_count = 1};
+    scenario_relabel(peer, worker, true, EDGE);
+    for (size_t i = 0; i < COUNT_OF(NAMES); i++) {
+        job.name = NAMES[i];
+        scenario_define(peer, &job);
+    }
+    sim_run(sim, MINUTES(1));
+    peer->disk.database.files.budget_bytes = 1;
+    for (uint8_t i = 0; i < 64; i++) {
+        worker->runner.collected = upload(worker, NAMES[i % 4], i);
+        scenario_run_now(peer, NAMES[i % 4]);
+        sim_run(sim, SECONDS(5));
+    }
+    sim_net_block_tcp(sim, 0); // each fetch waits for several silent nodes
+    sim_node_power_cut(peer);  // so that all fetches are due at once
+    sim_node_switch_on(peer);
+    peer->disk.database.files.budget_bytes = 0;
+    size_t most = 0;
+    sim_run(sim, SECONDS(5));
+    for (int i = 0; i < 6000; i++) {
+        sim_run(sim, 20);
+        most = MAX_OF(most, sim_inspect_node(peer).swarm_count);
+    }
+    assert_int_equal(most, 16);
+    scenario_end(sim);
+}
+
 static void files_on_a_sleeping_or_expelled_node_are_no_problem(void **state)
 {
     (void)state;
@@ -319,6 +354,7 @@ int main(void)
         cmocka_unit_test(any_peer_reports_what_a_node_cannot_get),
         cmocka_unit_test(a_command_is_kept_until_its_last_node_has_run_it),
         cmocka_unit_test(collected_files_reach_the_replicas_before_their_node_leaves),
+        cmocka_unit_test(one_slow_worker_leaves_fetch_slots_free),
         cmocka_unit_test(files_on_a_sleeping_or_expelled_node_are_no_problem),
         cmocka_unit_test(a_summary_that_cannot_list_the_files_says_so),
         cmocka_unit_test(a_rollout_goes_on_without_a_dead_node_whose_loss_it_can_bear),
