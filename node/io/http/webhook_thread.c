@@ -372,6 +372,28 @@ void webhook_release_ports(void)
     held_ports_close(&held);
 }
 
+// Closes a listener that only restricted keys use if an unrestricted key lacks one with that port number.
+static void yield_port(struct webhook_thread *thread, struct listener *listener)
+{
+    bool is_wanted = false;
+    for (const struct listener *each = thread->listeners; each < thread->listeners + LISTENER_COUNT_MAX;
+         each++)
+        if (each != listener && each->state == LISTENER_OPEN && each->port == listener->port)
+            return;
+    for (size_t i = 0; i < thread->endpoints.count; i++) {
+        const struct webhook_endpoint *endpoint = &thread->endpoints.items[i];
+        if (endpoint->owner.class != SHARE_UNRESTRICTED)
+            continue;
+        if (serves(listener, endpoint))
+            return;
+        is_wanted |= endpoint->port == listener->port;
+    }
+    if (is_wanted) {
+        listener->error = UV_EADDRINUSE;
+        close_listener(listener);
+    }
+}
+
 // Makes the open ports match the endpoints. As a timer, it runs after the loop has released the listeners
 // that the last call closed.
 static void update_listeners(uv_timer_t *timer)
@@ -383,6 +405,7 @@ static void update_listeners(uv_timer_t *timer)
             each->state = LISTENER_FREE;
         if (!count_served(each, all))
             close_listener(each);
+        yield_port(thread, each);
     }
     struct held_ports held = held_ports_receive(HELD_READ_FD);
     for (size_t i = 0; i < all->count; i++)

@@ -33,6 +33,18 @@ class Webhooks(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(self.witness.read_text().splitlines()) >= len(data) and is_idle(), 60, "the runs end")
         self.assertCountEqual(self.witness.read_text().splitlines(), data)
 
+    def test_a_restricted_key_yields_its_port(self):
+        guest = ("--operator", self.node.operator("guest", "--namespace", "lab"))
+        self.node.add("lab/h", *guest, "--", "true")
+        self.node.kill()
+        self.node.listen = "0.0.0.0"
+        with socket.create_server(("", 0)) as one, socket.create_server(("", 0)) as two:
+            agent_port, port = one.getsockname()[1], str(two.getsockname()[1])
+        self.node.start(port=agent_port)
+        self.node.run("hook", "add", "lab/h", *guest, "--listen", "loopback", "--port", port)
+        [url] = self.hook("add", "--port", port)
+        self.assertEqual(post(f"http://127.0.0.1:{port}{urllib.parse.urlsplit(url).path}"), ACCEPTED)
+
     def test_a_delivery_id_runs_once_even_after_a_crash(self):
         self.node.add("bystander", "--event", "deploy", "--event-from", "any", "--", "true")
         [url] = self.hook("add")
