@@ -33,6 +33,14 @@ static const char *replace_variables(const char *text, struct arena *arena)
     return glob;
 }
 
+bool expected_has_variable(const char *pattern)
+{
+    char name[NAME_SIZE];
+    while (*pattern && !environment_read_reference(pattern, name))
+        pattern++;
+    return *pattern != 0;
+}
+
 void expected_add(struct expected_files *expected, const char *pattern, struct arena *arena)
 {
     const char **globs = arena_alloc(arena, strlen(pattern) + 1, sizeof *globs), **end = globs;

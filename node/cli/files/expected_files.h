@@ -18,6 +18,7 @@ enum expected_match { // each allows more than the one before
     EXPECTED_FOUND,  // by a wildcard or in a folder that matches, and so may also be a link
 };
 
+bool expected_has_variable(const char *pattern);
 // `arena` must have no ceiling.
 void expected_add(struct expected_files *expected, const char *pattern, struct arena *arena);
 // `path` is relative to the archive's root.

@@ -50,6 +50,14 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("katydid add k $U --directory $PWD/src --collect d -- true; katydid run k --wait; katydid fetch k .; "
                 "katydid export k | sed -E 's,\\bd(]?)$,d/kept\\1,' | tee k.yaml | grep d/kept; katydid apply k.yaml; katydid fetch k .")
 
+    def test_a_node_chooses_no_variable_in_the_users_folder(self):
+        self.sh("touch src/a; katydid add j $U --directory $PWD/src --collect '$KATYDID_NODE' -- true; katydid run j --wait; mkdir own")
+        self.assertIn("name a new folder", self.sh("katydid fetch j own", 1))
+        self.sh("katydid fetch j new; katydid fetch j own --expect a; katydid set j --node a; katydid fetch j own")
+        self.sh("katydid set j --collect d; katydid run j --wait; katydid set j --collect '$KATYDID_NODE'")
+        self.sh("katydid fetch j own", 1)
+        self.sh("test ! -e own/d")
+
     def test_fetch_knows_the_jobs_name_and_says_when_it_is_removed(self):
         self.sh("mkdir src/main; touch src/main/j.txt; katydid add j $U --directory $PWD --collect 'src/$KATYDID_JOB.txt' -- true; "
                 "katydid run j --wait; katydid fetch j; test -e fetched-j/src/main/j.txt; katydid rm j")

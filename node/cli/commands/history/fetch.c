@@ -11,6 +11,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/destination.h"
+#include "node/cli/files/expected_files.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -50,15 +51,15 @@ static int read_rows(struct client *client, const char *job, const char *run, st
     return status == COMMAND_PARTIAL ? COMMAND_DONE : status;
 }
 
-// Replaces $KATYDID_JOB in a pattern. Any other variable stands for one name, but this one has a slash.
-static const char *insert_job(const char *pattern, const char *job, struct arena *arena)
+// Replaces a variable in a pattern.
+static const char *insert(const char *pattern, const char *variable, const char *value, struct arena *arena)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     for (char name[NAME_SIZE]; *pattern;) {
         const size_t size = environment_read_reference(pattern, name);
-        const bool is_job = size && strcmp(name, ENVIRONMENT_PREFIX "JOB") == 0;
-        buffer_add(&text, is_job ? job : pattern, is_job ? strlen(job) : 1);
-        pattern += is_job ? size : 1;
+        const bool matches = size && strcmp(name, variable) == 0;
+        buffer_add(&text, matches ? value : pattern, matches ? strlen(value) : 1);
+        pattern += matches ? size : 1;
     }
     return arena_text(arena, buffer_view(&text));
 }
@@ -82,14 +83,20 @@ static bool is_users_key(const struct fetching *fetching, const struct node_id *
 }
 
 // Patterns that the user may not have meant write only into a folder that `fetch` has created for their job.
-static int check_folder(const struct fetching *fetching)
+// For another folder, this resolves the variable of a signed --node in `pattern`.
+static int check_folder(const struct fetching *fetching, const char **pattern)
 {
     const struct session *session = fetching->session;
     struct gate_origin origin = gate_origin_of_job(&session->trust, &session->view.signed_);
     origin.is_unproven = fetching->is_run_id;
     if (!fetching->is_users_folder || seen_get(session->trust.seen, key_of_folder(fetching)))
         return COMMAND_DONE;
-    if (!gate_warn(&origin)) {
+    const char *node = session->view.signed_.definition.node;
+    if (*node)
+        *pattern = insert(*pattern, ENVIRONMENT_PREFIX "NODE", node, fetching->arena);
+    if (expected_has_variable(*pattern)) {
+        print_notice("a node could choose any name for the variable in %s", *pattern);
+    } else if (!gate_warn(&origin)) {
         if (origin.patterns != GATE_PATTERNS_UNKNOWN && is_users_key(fetching, &origin.key))
             return COMMAND_DONE;
         print_notice("%s, by %s, collects files that you have not named on this machine", origin.subject,
@@ -119,10 +126,11 @@ static int expect_files(struct fetching *fetching, const char *job)
         return print_status(COMMAND_NOT_FOUND,
                             "job %s was removed; name the files that it collected with --expect GLOB",
                             name_short_job(job));
-    if (!typed_count)
-        RETURN_IF_ERROR(check_folder(fetching));
-    for (size_t i = 0; !typed_count && i < files->collect_count; i++)
-        expected_add(expected, insert_job(files->collect[i], job, fetching->arena), fetching->arena);
+    for (size_t i = 0; !typed_count && i < files->collect_count; i++) {
+        const char *pattern = insert(files->collect[i], ENVIRONMENT_PREFIX "JOB", job, fetching->arena);
+        RETURN_IF_ERROR(check_folder(fetching, &pattern));
+        expected_add(expected, pattern, fetching->arena);
+    }
     fetching->destination.key = definition_seals_files(definition) ? &fetching->key : NULL;
     return fetching->destination.key ? copy_key_load(fetching->session, job, &fetching->key) : COMMAND_DONE;
 }
