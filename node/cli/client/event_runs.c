@@ -10,6 +10,7 @@
 #include "node/cli/output/result.h"
 #include "node/cli/output/task_rows.h"
 #include "node/io/json/reply_json.h"
+#include "node/ledger/parameters_use.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
@@ -23,10 +24,12 @@ struct listener {
     char job[NAME_JOB_SIZE];
     uint16_t trigger;
     uint64_t quiet_ms;
+    bool is_foreign;
 };
 
 struct waiting {
     struct client *client;
+    const struct trust *trust;
     const struct event_record *event;
     struct hash id;
     json_t *items;
@@ -37,6 +40,12 @@ struct waiting {
 static void waiting_deinit(struct waiting *waiting)
 {
     free(waiting->listeners);
+}
+
+bool event_runs_is_foreign(const struct trust *trust, const struct job_view *view, const char *namespace_name)
+{
+    return view->signed_.permission != PERMISSION_GRANTED ||
+           !parameters_may_read(&trust->log, &view->signed_.signer_id, namespace_name);
 }
 
 static int add_listener(void *context, const struct job_view *view)
@@ -53,6 +62,9 @@ static int add_listener(void *context, const struct job_view *view)
         struct listener *listener = APPEND(waiting->listeners, waiting->count, waiting->capacity);
         *listener =
             (struct listener){.trigger = trigger_id_at(definition, i).number, .quiet_ms = trigger->quiet_ms};
+        // A stopped job of the event's own namespace is a failure.
+        listener->is_foreign = strcmp(definition->namespace_name, waiting->event->namespace_name) != 0 &&
+                               event_runs_is_foreign(waiting->trust, view, waiting->event->namespace_name);
         memcpy(listener->job, view->job, sizeof listener->job);
         break;
     }
@@ -63,6 +75,7 @@ static int find_listeners(struct session *session, struct waiting *waiting)
 {
     char name[NAME_JOB_SIZE];
     name_join_job(waiting->event->namespace_name, waiting->event->name, name);
+    waiting->trust = &session->trust;
     RETURN_IF_ERROR(job_view_each_listener(&session->client, &session->trust, name, add_listener, waiting));
     if (waiting->count)
         qsort(waiting->listeners, waiting->count, sizeof *waiting->listeners, sorted_by_text);
@@ -168,6 +181,18 @@ void event_runs_notice_unheard(struct session *session, const struct event_recor
         print_notice("no job listens for the event %s; `katydid jobs` shows the triggers", event->name);
 }
 
+static void drop_foreign(struct waiting *waiting)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < waiting->count; i++)
+        if (waiting->listeners[i].is_foreign)
+            print_notice("%s does not count as a listener: it is stopped, or its key has no rights in %s",
+                         name_short_job(waiting->listeners[i].job), waiting->event->namespace_name);
+        else
+            waiting->listeners[count++] = waiting->listeners[i];
+    waiting->count = count;
+}
+
 int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
                     json_t *items)
 {
@@ -175,6 +200,7 @@ int event_runs_wait(struct session *session, const struct event_record *event, c
     struct waiting waiting = {.client = &session->client, .event = event, .id = id->hash, .items = items};
     int status = COMMAND_DONE;
     RETURN_IF_ERROR(find_listeners(session, &waiting));
+    drop_foreign(&waiting);
     if (!waiting.count && session->client.is_own_only)
         return print_failure("the event %s was emitted, but this worker has no job to wait for", event->name);
     if (!waiting.count)

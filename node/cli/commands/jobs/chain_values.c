@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
+#include "node/cli/client/event_runs.h"
 #include "node/cli/options/run_options.h"
 #include "node/cli/output/print.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
@@ -55,9 +56,7 @@ static void make_step(struct chain *chain, size_t index)
 
 static void add_job(struct chain *chain, const struct job_view *view, bool is_first)
 {
-    const bool is_foreign =
-        view->signed_.permission != PERMISSION_GRANTED ||
-        !parameters_may_read(&chain->session->trust.log, &view->signed_.signer_id, chain->namespace_name);
+    const bool is_foreign = event_runs_is_foreign(&chain->session->trust, view, chain->namespace_name);
     *APPEND(chain->jobs, chain->count, chain->capacity) = (struct step){
         arena_text(chain->arena, bytes_of_text(view->job)), job_view_copy(view, chain->arena), is_foreign};
     if (is_first)
