@@ -466,7 +466,7 @@ static void remember_patterns(const struct signer *signer, const struct definiti
                               const struct gate_origin *origin)
 {
     const bool is_own = origin->patterns == GATE_PATTERNS_NONE ||
-                        (origin->patterns == GATE_PATTERNS_TYPED && !origin->is_adopted);
+                        (origin->patterns == GATE_PATTERNS_TYPED && !gate_is_adopted(signer, origin));
     for (size_t i = 0; i < job->files.collect_count && !is_dry_run(signer); i++) {
         const char *pattern =
             is_own ? job->files.collect[i] : command_line_find_nth(signer->line, "collect", i);
@@ -481,14 +481,12 @@ static int draft_definition(const struct signer *signer, struct definition *defi
     assert(!out->size);
     RETURN_IF_ERROR(pass_incarnation(signer, SEEN_OWN_JOB, definition->namespace_name, definition->name,
                                      &definition->incarnation));
-    struct gate_origin source = *origin;
-    source.is_adopted = !node_id_is_zero(&source.key) && !node_id_equal(&source.key, &signer->operator_->id);
-    if (source.is_adopted) {
+    if (gate_is_adopted(signer, origin)) {
         definition->files.seal_key = (struct public_key){{0}}; // it could open a `cp` of the new signer
-        RETURN_IF_ERROR(check_adopted_files(signer, definition, &source));
+        RETURN_IF_ERROR(check_adopted_files(signer, definition, origin));
     }
-    RETURN_IF_ERROR(gate_pass_job(signer->line, &source, definition));
-    remember_patterns(signer, definition, &source);
+    RETURN_IF_ERROR(gate_pass_job(signer, origin, definition));
+    remember_patterns(signer, definition, origin);
     if (!transient_is_job(definition->name))
         definition->version =
             outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),

@@ -6,6 +6,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "node/cli/client/sign.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
@@ -62,6 +63,12 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
     return origin;
 }
 
+bool gate_is_adopted(const struct signer *signer, const struct gate_origin *origin)
+{
+    return signer->operator_ && !node_id_is_zero(&origin->key) &&
+           !node_id_equal(&origin->key, &signer->operator_->id);
+}
+
 bool gate_has_doubt(const struct gate_origin *origin)
 {
     return origin->is_denied || origin->is_outdated || origin->is_unproven;
@@ -92,35 +99,35 @@ bool gate_is_accepted(const struct command_line *line, const struct gate_origin 
     return origin->is_named;
 }
 
-static bool confirm(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
+static bool confirm(const struct signer *signer, const struct gate_origin *origin, struct bytes content)
 {
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
-    if (!gate_warn(origin) && !origin->is_adopted)
+    if (!gate_warn(origin) && !gate_is_adopted(signer, origin))
         return true;
-    if (origin->is_adopted)
+    if (gate_is_adopted(signer, origin))
         print_notice("taking over from %s, by %s%s", origin->subject, origin->author,
                      content.size ? "; your key signs this:" : "");
     terminal_escape(content, TERMINAL_MANY_LINES, &escaped);
     if (escaped.size)
         fwrite(escaped.data, 1, escaped.size, stderr);
-    return !gate_has_doubt(origin) || command_line_has(line, "dry-run") || gate_is_accepted(line, origin) ||
-           gate_ask("sign this with your key?");
+    return !gate_has_doubt(origin) || command_line_has(signer->line, "dry-run") ||
+           gate_is_accepted(signer->line, origin) || gate_ask("sign this with your key?");
 }
 
-int gate_pass(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
+int gate_pass(const struct signer *signer, const struct gate_origin *origin, struct bytes content)
 {
-    if (confirm(line, origin, content))
+    if (confirm(signer, origin, content))
         return COMMAND_DONE;
     return print_failure(
         "%s was not signed again; if it is what you want, pass --accept %s on the command line",
         origin->subject, print_hex(&origin->id, GATE_DIGIT_COUNT_MIN / 2).text);
 }
 
-int gate_pass_job(const struct command_line *line, const struct gate_origin *origin,
+int gate_pass_job(const struct signer *signer, const struct gate_origin *origin,
                   const struct definition *definition)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    if (!gate_has_doubt(origin) && !origin->is_adopted)
+    if (!gate_has_doubt(origin) && !gate_is_adopted(signer, origin))
         return COMMAND_DONE;
     job_yaml_print_brief(definition, definition->name, &text);
     for (size_t i = 0; i < definition->batch.count; i++) {
@@ -130,7 +137,11 @@ int gate_pass_job(const struct command_line *line, const struct gate_origin *ori
         AUTO_FREE char *arguments = print_commas(words, count);
         buffer_add_format(&text, "    # task %u: %s\n", task->number, arguments);
     }
-    return gate_pass(line, origin, buffer_view(&text));
+    if (definition->webhook.gateways && gate_is_adopted(signer, origin))
+        buffer_add_format(
+            &text, "    # a URL that %s knows outlasts `key revoke`; `katydid hook rotate` replaces it\n",
+            origin->author);
+    return gate_pass(signer, origin, buffer_view(&text));
 }
 
 bool gate_ask(const char *question)

@@ -9,6 +9,8 @@
 
 #include "node/cli/client/trust_verification.h"
 
+struct signer;
+
 enum { GATE_DIGIT_COUNT_MIN = 16 }; // hex digits of an id that name a record
 
 enum gate_patterns { // who has chosen what a job collects
@@ -27,7 +29,6 @@ struct gate_origin {                  // the verified record that the content wa
     bool is_denied;   // the author's key is revoked, unknown, expired or narrowed
     bool is_outdated; // the user has seen a later record (seen_versions.h)
     bool is_unproven; // only the agent says that this is the record that the user asked for
-    bool is_adopted;  // another key signs it now; no doubt, but the content is shown
     bool is_named;    // an argument of the command is the record's id, so doubts are only printed
 };
 
@@ -44,6 +45,9 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
 void gate_remember_pattern(const struct trust *trust, const struct node_id *signer,
                            const struct definition *job, const char *pattern);
 
+// Returns true if `origin` is by another key than the signer's, if that is loaded. The gate shows such
+// content.
+bool gate_is_adopted(const struct signer *signer, const struct gate_origin *origin);
 // Returns true if signing content from `origin` needs a confirmation.
 bool gate_has_doubt(const struct gate_origin *origin);
 // Returns true if the command line confirms `origin`.
@@ -52,10 +56,10 @@ bool gate_is_accepted(const struct command_line *line, const struct gate_origin 
 bool gate_warn(const struct gate_origin *origin);
 // Returns COMMAND_DONE if content from `origin` may be signed, or with --dry-run. Otherwise prints an error
 // and returns COMMAND_FAILED. `content` is lines of text, which are escaped and shown if there is a doubt.
-int gate_pass(const struct command_line *line, const struct gate_origin *origin,
+int gate_pass(const struct signer *signer, const struct gate_origin *origin,
               struct bytes content) WARN_UNUSED;
 // Like gate_pass(), with the job that would be signed as the content.
-int gate_pass_job(const struct command_line *line, const struct gate_origin *origin,
+int gate_pass_job(const struct signer *signer, const struct gate_origin *origin,
                   const struct definition *definition) WARN_UNUSED;
 
 // Returns true if the user answers `question` with yes. Returns false unless stderr, where the subject of the

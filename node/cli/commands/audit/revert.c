@@ -177,7 +177,7 @@ int commands_revert(const struct command_line *line)
     if (command_line_has(line, "print")) { // the page shows the text and the warnings, and signs on a click
         revert.origin.is_unproven |= revert.skips;
         if (revert.origin.is_denied)
-            RETURN_IF_ERROR(gate_pass(line, &revert.origin, buffer_view(&text)));
+            RETURN_IF_ERROR(gate_pass(&(struct signer){.line = line}, &revert.origin, buffer_view(&text)));
         else
             gate_warn(&revert.origin);
         print_lines(buffer_view(&text));

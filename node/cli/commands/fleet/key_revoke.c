@@ -119,7 +119,6 @@ static bool was_revoked(const struct revoking *revoking)
 static bool prepare_origin(struct revoking *revoking, struct gate_origin *origin)
 {
     origin->is_denied = was_revoked(revoking);
-    origin->is_adopted = !origin->is_denied;
     const bool must_wait = !revoking->may_ask && gate_has_doubt(origin);
     revoking->has_postponed |= must_wait;
     return !must_wait;
@@ -234,7 +233,7 @@ static int collect_secrets(struct revoking *revoking)
         if (revoking->adopts && !prepare_origin(revoking, &origin))
             continue;
         if (revoking->adopts &&
-            (gate_pass(session->signer.line, &origin, (struct bytes){0}) || adopt_secret(revoking, entry))) {
+            (gate_pass(&session->signer, &origin, (struct bytes){0}) || adopt_secret(revoking, entry))) {
             revoking->has_refusal = true;
             continue;
         }

@@ -352,7 +352,7 @@ static int pass_accepted(const struct command_line *line, struct rotation *rotat
     json_auto_t *rows = list_entries(&rotation->session, MIN_OF(rotation->review_number, head->number));
     json_array_remove(rows, json_array_size(rows) - 1); // the new checkpoint
     print_entries(rows, stderr);
-    return gate_pass(line, &origin,
+    return gate_pass(&(struct signer){.line = line}, &origin,
                      bytes_of_text("The valid entries above stay, as do those before them; later ones and "
                                    "other branches become void. If one is not yours, use --head.\n"));
 }

@@ -134,7 +134,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     const char *source = definition->source;
     const struct gate_origin inherited = find_inherited(plan, step->wanted, view);
     if (plan->revert) // it has two origins
-        RETURN_IF_ERROR(gate_pass_job(session->signer.line, &inherited, definition));
+        RETURN_IF_ERROR(gate_pass_job(&session->signer, &inherited, definition));
     uint64_t stamp = sign_stamp(&session->signer);
     struct job_change_base base;
     if (view->row) {

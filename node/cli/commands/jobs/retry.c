@@ -140,7 +140,7 @@ static int pass_targets(struct repeat *repeat)
     if (!request->target_count)
         buffer_add_format(&text, "  node      any that %s selects\n", repeat->job);
     origin.id.hash = hash_tagged("katydid-retry-nodes", buffer_view(&text));
-    return gate_pass(repeat->session.signer.line, &origin, buffer_view(&text));
+    return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
 }
 
 // The agent lists the tasks, so it could add nodes to those that the user or the old request has named.

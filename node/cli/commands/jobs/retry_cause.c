@@ -172,7 +172,7 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
         buffer_add_format(&text, "  variable  %s\n", old->variables[i]);
     if (old->data.size)
         buffer_add_text(&text, "  data      see `katydid why --data`\n");
-    return gate_pass(repeat->session.signer.line, &origin, buffer_view(&text));
+    return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
 }
 
 static int copy_request(struct repeat *repeat, struct bytes record)
@@ -265,7 +265,7 @@ static int pass_result(struct repeat *repeat, const struct upstream_run *upstrea
         buffer_add_format(&text, "  list      %s\n",
                           print_hex(&repeat->request.list.content.hash, HASH_SIZE).text);
     origin.id.hash = hash_tagged("katydid-retry-inputs", buffer_view(&text));
-    return gate_pass(session->signer.line, &origin, buffer_view(&text));
+    return gate_pass(&session->signer, &origin, buffer_view(&text));
 }
 
 // Passes the values that the job takes from an upstream run. The runner denies the run if one is missing.

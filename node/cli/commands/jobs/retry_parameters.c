@@ -46,7 +46,7 @@ static int pass_set(struct repeat *repeat, const struct parameter_set *set, stru
     // The set of a later step comes from that step's records, into which a node can copy any other.
     origin.is_unproven |= repeat->is_dependent && !parameters_are_for(set, &repeat->run->root);
     snprintf(origin.subject, sizeof origin.subject, "the parameter set of a run of %s", repeat->job);
-    return gate_pass(session->signer.line, &origin, text);
+    return gate_pass(&session->signer, &origin, text);
 }
 
 int retry_parameters_copy(struct repeat *repeat)

@@ -295,7 +295,7 @@ static int sync_one(struct syncing *syncing, struct table_job *entry)
     const struct gate_origin origin = secrets_origin(&command->session, entry);
     AUTO_FREE char *options = secret_nodes_describe(&draft.secret.selection);
     AUTO_FREE char *content = print_new("  that value, for %s\n", options);
-    RETURN_IF_ERROR(gate_pass(command->line, &origin, bytes_of_text(content)));
+    RETURN_IF_ERROR(gate_pass(&command->session.signer, &origin, bytes_of_text(content)));
     RETURN_IF_ERROR(draft_sign(&draft, &command->session));
     for (size_t i = 0; i < draft.nodes.count; i++)
         if (draft.nodes.items[i].is_new)
