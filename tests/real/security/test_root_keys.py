@@ -329,6 +329,14 @@ class RootKeys(Desk):
 
     @suite.slow
     @released.may_join
+    def test_a_node_of_1_1_accepts_a_revocation_that_restores(self):
+        new, old = self.one, self.fleet.join("old", self.one, binary=released.binary("1.1.0"))
+        new.operator("bob")
+        new.run("key", "revoke", "bob", "--restore", "old")
+        fleet.wait_until(lambda: "revoked" in [row["state"] for row in old.ask("key", "list", status=None) or []], 60, "it arrives")
+
+    @suite.slow
+    @released.may_join
     def test_old_fleet_is_ranked_once_all_nodes_are_upgraded(self):
         old = self.fleet.join("elder", self.one, binary=released.binary("1.1.0"))
         token = self.one.run("invite", "--worker").stdout

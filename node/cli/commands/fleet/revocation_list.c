@@ -9,6 +9,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/os/clock.h"
+#include "proto/base/version.h"
 
 // Returns false if the admission is not to be listed. A revocation also lists those that are void now, so
 // that they return if their inviter does.
@@ -106,16 +107,21 @@ void revocation_sign(const struct revocation *revocation, const struct public_ke
 {
     end_foreign_list(root, session);
     size_t first = 0;
+    // Version 1.1 would reject an entry that names them. The list alone has the effect.
+    const size_t restored_count =
+        version_rank(session->trust.log.min_version) >= version_rank(VERSION_RANKED_ROOTS)
+            ? revocation->restored_count
+            : 0;
     for (bool is_last = false; !is_last; first += LIMIT_KEEP_COUNT_MAX) {
         const size_t left = revocation->keep_count - MIN_OF(first, revocation->keep_count);
-        is_last = left + revocation->restored_count <= LIMIT_KEEP_COUNT_MAX;
+        is_last = left + restored_count <= LIMIT_KEEP_COUNT_MAX;
         struct authority_entry entry = {.change = AUTHORITY_REVOKE,
                                         .revoke = {.key = *key,
                                                    .stamp = stamp_of_wall_ms(clock_wall_ms()),
                                                    .keep = left ? revocation->keep + first : NULL,
                                                    .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
                                                    .restored = revocation->restored,
-                                                   .restored_count = is_last ? revocation->restored_count : 0,
+                                                   .restored_count = is_last ? restored_count : 0,
                                                    .more = precedes_grant || !is_last}};
         key_root_sign(root, &entry, session_add(session));
     }
