@@ -36,11 +36,17 @@ def make_source(release, built, out):
         return write_tar(release, top, out)
 
 
-def make_busybox_source(work, release, out):
-    """Packs the source of the image's busybox, which the GPL requires to be offered with it."""
+def make_busybox_source(release, out):
+    """Packs Debian's source packages of the image's busybox and of the glibc in it, as the GPL and LGPL require."""
+    binary, library = inputs.find("busybox-static", "amd64"), inputs.find("glibc")
+    used = shell.run("dpkg-deb", "-f", inputs.fetch(binary, binary.path, binary.digest), "Built-Using").strip()
+    if used != f"glibc (= {library.version})":
+        raise shell.Failure(f"busybox-static contains {used}; pin that version in {inputs.LIST.name}")
     with tempfile.TemporaryDirectory() as folder:
-        write_tar(release, shutil.copytree(inputs.get(work, "busybox"), Path(folder, "busybox-source"), symlinks=True,
-                                           ignore=shutil.ignore_patterns(".pc", ".recipe")), out)
+        top = shell.empty(Path(folder, "busybox-source"))
+        for file in inputs.fetch_source(inputs.find("busybox")) + inputs.fetch_source(library):
+            shutil.copy(file, top)
+        write_tar(release, top, out)
 
 
 def make_image(work, release, out):
@@ -57,4 +63,4 @@ def make_image(work, release, out):
         buildah = ("env", "-u", "SOURCE_DATE_EPOCH", "buildah", f"--root={folder}/store", f"--runroot={folder}/run", "--storage-driver=vfs")
         shell.run(*buildah, "build", "--isolation=chroot", "--format=docker", f"--timestamp={release.time.timestamp():.0f}",
                   "-f", shell.HERE / "Containerfile", "-t", f"docker-archive:{image}:localhost/katydid:latest", context)
-    make_busybox_source(work, release, out)
+    make_busybox_source(release, out)

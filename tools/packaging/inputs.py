@@ -56,13 +56,18 @@ def files_in(text):
     return [(digest, name) for digest, _, name in map(str.split, block.splitlines())]
 
 
+def fetch_source(item):
+    """Returns the local files of a source package."""
+    file = fetch(item, item.path, item.digest)
+    return [file, *(fetch(item, f"{Path(item.path).parent}/{name}", digest) for digest, name in files_in(file.read_text()))]
+
+
 def unpack(item, folder):
     file = fetch(item, item.path, item.digest)
     if item.architecture != "source":
         shell.run("dpkg-deb", "-x", file, folder)
         return
-    for digest, name in files_in(file.read_text()):
-        fetch(item, f"{Path(item.path).parent}/{name}", digest)
+    fetch_source(item)
     folder.rmdir()
     shell.run("dpkg-source", "--no-check", "--no-copy", "-x", file, folder)  # the hashes were just checked
 
