@@ -203,8 +203,7 @@ static bool has_later(const struct schedule *schedule, const struct job *job, co
 bool recovery_is_superseded(const struct schedule *schedule, const struct job *job,
                             const struct attempts_key *key)
 {
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (misfire_runs_all(schedule, job, key) || definition->busy == DEFINITION_BUSY_ALLOW)
+    if (misfire_runs_all(schedule, job, key))
         return false;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_key *other = &job->attempts.items[i].key;
@@ -297,9 +296,9 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
         return LEDGER_SKIPPED;
     if (!has_version || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
-    return !plan->queued_ms && plan->attempt == 1 && recovery_is_superseded(schedule, job, &plan->key)
-               ? given_up
-               : LEDGER_OPEN;
+    if (plan->queued_ms || jobs_definition(schedule->jobs, job)->busy == DEFINITION_BUSY_ALLOW)
+        return LEDGER_OPEN;
+    return plan->attempt == 1 && recovery_is_superseded(schedule, job, &plan->key) ? given_up : LEDGER_OPEN;
 }
 
 static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,

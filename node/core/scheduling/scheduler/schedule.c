@@ -223,6 +223,7 @@ static bool is_overtaken(const struct schedule *schedule, const struct job *job,
     const bool is_waiting = pending->entry || pending->progress.hold || schedule_is_admitted(job, pending);
     return (pending->cause == FRAME_SCHEDULED || pending->cause == FRAME_CATCH_UP) && pending->attempt == 1 &&
            !is_waiting && schedule->self->wall_ms > pending->start_ms + SCHEDULE_LATE_MS &&
+           jobs_definition(schedule->jobs, job)->busy != DEFINITION_BUSY_ALLOW &&
            recovery_is_superseded(schedule, job, &pending->key);
 }
 

@@ -337,6 +337,25 @@ static void recurring_poison_job_is_skipped_for_an_hour(void **state)
     scenario_end(sim);
 }
 
+static void held_due_times_do_not_pile_up_if_runs_may_overlap(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(41, 5, "2026-09-22 10:00:20");
+    struct sim_job job = {.name = "hungry",
+                          .every_ms = MINUTES(1),
+                          .busy = DEFINITION_BUSY_ALLOW,
+                          .catch_up_within_ms = HOURS(1),
+                          .work = {"for=3000", "deadly"}};
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(6));
+    assert_int_equal(scenario_starts(sim, "hungry"), 2);
+    job.work[1] = NULL;
+    scenario_define(scenario_owner(sim, "hungry"), &job);
+    sim_run(sim, 15000);
+    assert_int_equal(scenario_starts(sim, "hungry"), 3); // only the last due time is caught up
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +371,7 @@ int main(void)
         cmocka_unit_test(node_with_broken_runner_gives_up_its_jobs),
         cmocka_unit_test(poison_job_leaves_at_most_two_machines_down),
         cmocka_unit_test(recurring_poison_job_is_skipped_for_an_hour),
+        cmocka_unit_test(held_due_times_do_not_pile_up_if_runs_may_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
