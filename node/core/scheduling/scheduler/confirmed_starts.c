@@ -178,7 +178,7 @@ bool starts_may_await(const struct schedule *schedule, const struct job *job, co
                                      ? definition->group.limit != 0
                                      : job->spec.fanout_kind || due->key.due_ms || job->pending.count ||
                                            backlog_has_undecided(job, INT64_MAX);
-    return fleet_is_offline(fleet, &open->executor) && !fleet_is_expelled(fleet, &open->executor) &&
+    return fleet_is_offline(fleet, &open->executor) && fleet_state_of(fleet, &open->executor) != FLEET_LEFT &&
            fleet_silent_ms(fleet, &open->executor) <
                (holds_up_others ? AWAIT_MS : DEFINITION_WAIT_LIMIT_MS_MAX);
 }

@@ -87,8 +87,8 @@ static void power_cut_of_the_site_costs_one_attempt(void **state)
     end_batch(sim, TASK_COUNT, TASK_COUNT + running_count);
 }
 
-// Returns a fleet whose only worker has a task in its queue, behind another job, and has just lost power.
-static struct sim *lose_queued_task(struct sim_job job)
+// Returns a fleet whose only worker has a task in its queue, behind another job.
+static struct sim *queue_task(struct sim_job job)
 {
     struct sim *sim = begin(1);
     struct sim_node *worker = sim->nodes[PEER_COUNT];
@@ -103,9 +103,25 @@ static struct sim *lose_queued_task(struct sim_job job)
     assert_int_equal(scenario_starts(sim, "hog"), 1);
     submit(sim, job, 1);
     assert_int_equal(sim->check->start_count, 1);
-    for_workers(sim, sim_node_power_cut, MINUTES(20));
-    sim_node_switch_on(worker);
     return sim;
+}
+
+// Like queue_task(), but the worker has just lost power.
+static struct sim *lose_queued_task(struct sim_job job)
+{
+    struct sim *sim = queue_task(job);
+    for_workers(sim, sim_node_power_cut, MINUTES(20));
+    sim_node_switch_on(sim->nodes[PEER_COUNT]);
+    return sim;
+}
+
+static void node_that_has_left_is_not_awaited(void **state)
+{
+    (void)state;
+    struct sim *sim = queue_task((struct sim_job){.on_lost = DEFINITION_ON_LOST_REPORT});
+    sim_answer_free(
+        sim_client_request(sim, sim->nodes[PEER_COUNT], &(struct control_request){.kind = CONTROL_LEAVE}));
+    end_batch(sim, 0, 1);
 }
 
 static void unstarted_attempt_leaves_all_retries(void **state)
@@ -313,6 +329,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(power_cut_of_the_site_costs_one_attempt),
+        cmocka_unit_test(node_that_has_left_is_not_awaited),
         cmocka_unit_test(unstarted_attempt_leaves_all_retries),
         cmocka_unit_test(returning_node_reopens_what_it_never_started),
         cmocka_unit_test(unconfirmed_start_is_not_repeated),
