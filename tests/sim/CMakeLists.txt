@@ -107,10 +107,10 @@ add_dependencies(benchmarks sim_steps sim_fleet_cost sim_worker_fleet)
 
 # Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
 set(planted core_step envelope_verify_next table_add table_job_is_paused attempts_find due_next jobs_add_pending
-            history_status takeover_start fleet_is_offline takeover_drop_all takeover_on_request outbox_write_meta
+            history_status takeover_start fleet_is_offline takeover_drop_all takeover_on_request outbox_write_job_meta
             ledger_writer_claim attempts_mark_running detector_acked claims_compare replication_record anti_entropy_advance
             peer_query_fleet recovery_if_claimed recovery_of_due discovery_on_beacon discovery_moved clone_on_record clone_received clone_load
-            clock_handle_jump ledger_apply_row queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
+            clock_handle_jump ledger_apply_row ledger_apply_late queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
             rollout_of history_duplicate_count
             permit_table_set_members permits_add permits_list
             overdue_find upstream_choose triggers_on_file definition_lets_finish

@@ -84,7 +84,7 @@ const struct plant plants[] = {
                                 .is_slow = true},
     [CLOCK_JUMPS_STAY - 1] = {"unborn", 4, "records with future timestamps are not undone", .is_slow = true},
     [FORGERS_ARE_TRUSTED - 1] = {"credulous", 7, "claims from any node are trusted like the owner's",
-                                 .is_slow = false, .skipped_count = 25},
+                                 .run = planted_run_forge_claim},
     [CLONES_ARE_IGNORED - 1] = {"copies", 11, "a node ignores messages from its passive clone",
                                 .is_slow = true},
     [CLONE_STATE_LOST - 1] = {"reborn", 11, "a restarted clone forgets that it is a clone",
@@ -119,23 +119,23 @@ const struct plant plants[] = {
     [PAUSES_DROP_FILES - 1] = {"files", 5, "files that change during a pause are dropped", .is_slow = false,
                                .found_by = SIM_RULE_REQUIRED, .skipped_count = 138},
     [EDITS_APPLY_AT_ONCE - 1] = {"versions", 1, "an edit cuts a rollout short", .is_slow = false,
-                                 .found_by = SIM_RULE_REQUIRED, .skipped_count = 36},
+                                 .found_by = SIM_RULE_REQUIRED, .skipped_count = 52},
     [VOTES_ARE_FORGOTTEN - 1] = {"amnesiac", 9, "a voter forgets its votes", .found_by = SIM_RULE_ONCE,
-                                 .skipped_count = 2},
+                                 .skipped_count = 9},
     [VOTES_ARE_NOT_LOADED - 1] = {"unloaded", 9, "a voter forgets its votes at a restart",
-                                  .found_by = SIM_RULE_ONCE, .skipped_count = 19},
+                                  .found_by = SIM_RULE_ONCE, .skipped_count = 57},
     [VOTES_ARE_NOT_SYNCED - 1] = {"unsynced", 9, "a voter answers before its vote is durable",
                                   .found_by = SIM_RULE_DURABLE},
     [VOTERS_NEVER_ABSTAIN - 1] = {"eager", 9, "a voter does not abstain after a restart",
-                                  .found_by = SIM_RULE_ONCE, .skipped_count = 8},
+                                  .found_by = SIM_RULE_ONCE, .skipped_count = 21},
     [LISTS_ARE_NOT_SEALED - 1] = {"unsealed", 10, "a new voter list votes without seals",
-                                  .found_by = SIM_RULE_ONCE, .skipped_count = 86},
+                                  .found_by = SIM_RULE_ONCE, .skipped_count = 91},
     [MARKS_ARE_IGNORED - 1] = {"unmarked", 9, "a voter has no low-water mark", .found_by = SIM_RULE_ONCE,
-                               .skipped_count = 176},
+                               .skipped_count = 218},
     [MINORITIES_SUFFICE - 1] = {"minority", 9, "the runner accepts the votes of a minority",
                                 .found_by = SIM_RULE_ONCE},
     [ALL_VOTES_ARE_NEEDED - 1] = {"unanimous", 9, "an executor waits for the votes of all voters",
-                                  .found_by = SIM_RULE_PROMPT, .skipped_count = 4},
+                                  .found_by = SIM_RULE_PROMPT, .skipped_count = 7},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -304,12 +304,14 @@ bool __wrap_takeover_on_request(struct takeovers *takeovers, const struct node_i
     return outcome;
 }
 
-WRAP(uint64_t, outbox_write_meta, struct outbox *outbox, const char *key, struct bytes value);
+WRAP(void, outbox_write_job_meta, struct outbox *outbox, const char *prefix, const char *job,
+     struct bytes value);
 
-uint64_t __wrap_outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value)
+void __wrap_outbox_write_job_meta(struct outbox *outbox, const char *prefix, const char *job,
+                                  struct bytes value)
 {
-    bool drops = is_planted(PROMISES_ARE_NOT_KEPT) && strncmp(key, "epoch/", 6) == 0;
-    return drops ? outbox->ticket : __real_outbox_write_meta(outbox, key, value);
+    if (!is_planted(PROMISES_ARE_NOT_KEPT) || strcmp(prefix, "epoch/") != 0)
+        __real_outbox_write_job_meta(outbox, prefix, job, value);
 }
 
 WRAP(void, ledger_writer_claim, struct ledger *ledger, struct job *job, const struct ledger_claim *claim);
@@ -452,9 +454,12 @@ void __wrap_clock_handle_jump(struct ingest *ingest)
 }
 
 WRAP(void, ledger_apply_row, struct ingest *ingest, const struct event_row *row);
+WRAP(void, ledger_apply_late, struct ingest *ingest, const struct event_row *row,
+     enum late_claims_source source);
 
 // Treats the author of any claim as if the job had been promised to that node.
-void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
+void __wrap_ledger_apply_late(struct ingest *ingest, const struct event_row *row,
+                              enum late_claims_source source)
 {
     struct job *job =
         row->kind == EVENT_ROW_CLAIM ? jobs_find(ingest->jobs, row->is.claim.occurrence.job) : NULL;
@@ -468,7 +473,13 @@ void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
                 MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);
     }
     if (!is_planted(HISTORY_IS_IGNORED) || node_id_equal(&row->signer, &ingest->self->id))
-        __real_ledger_apply_row(ingest, row);
+        __real_ledger_apply_late(ingest, row, source);
+}
+
+// The linker does not wrap a call within one file.
+void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
+{
+    __wrap_ledger_apply_late(ingest, row, LATE_CLAIMS_LIVE);
 }
 
 WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *params,

@@ -80,6 +80,7 @@ struct plant {
 
 // planted_runs.c
 struct sim_world_result planted_run_calm_takeover(uint64_t seed);
+struct sim_world_result planted_run_forge_claim(uint64_t seed);
 struct sim_world_result planted_run_restart_clone(uint64_t seed);
 struct sim_world_result planted_run_restart_holder(uint64_t seed);
 
