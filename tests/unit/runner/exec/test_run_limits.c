@@ -23,12 +23,15 @@
 #include "tests/unit/support/runner/support_runner.h"
 
 #define ENDED (1u << FRAME_ENDED)
-// Polls `condition` for up to a minute, so that a slow machine does not fail the test.
+// Polls `condition` for up to a minute, so that a slow machine does not fail the test. The first success
+// counts: a frozen cgroup reads as thawed for a moment whenever another process is moved into it.
 #define EVENTUALLY(condition)                                                                                \
     do {                                                                                                     \
-        for (int round = 0; round < 12000 && !(condition); round++)                                          \
+        for (int round = 0; !(condition); round++) {                                                         \
+            if (round == 12000)                                                                              \
+                fail_msg("never true: %s", #condition);                                                      \
             usleep(5000);                                                                                    \
-        assert_true(condition);                                                                              \
+        }                                                                                                    \
     } while (0)
 
 enum { TEXT_SIZE = 2048, FAMILY_COUNT = 4 };
