@@ -5,6 +5,7 @@
 
 enum {
     ONE_USER_TAG = 4,
+    STATE_TAG_COUNT = 5,         // two for the user, and one each for the platform, a drain and a problem
     PLATFORM_TAG_STEP = 1 << 16, // above all tags of problems
 };
 
@@ -39,8 +40,9 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
 #endif
                                         NULL};
 
-_Static_assert(COUNT_OF(SUPPORTED) + 2 <= FEATURES_COUNT_MAX,
-               "an alive record must hold all features, a user and a platform");
+// Older versions reject a longer list, so the features of one release should share a tag.
+_Static_assert(COUNT_OF(SUPPORTED) - 1 + STATE_TAG_COUNT <= FEATURES_COUNT_MAX,
+               "an alive record must hold all features and the state of its node");
 
 // Hashes a name with FNV-1a, which is fast enough for owner ranking. Never returns 0.
 static uint32_t tag_of(const char *name)
@@ -72,6 +74,8 @@ bool features_set_tag(struct features *features, uint32_t tag, bool is_set)
     size_t at = 0;
     while (at < FEATURES_COUNT_MAX && features->tags[at] && features->tags[at] != tag)
         at++;
+    if (at == FEATURES_COUNT_MAX && tag == FEATURES_DRAINED_TAG) // it displaces the newest problem
+        at--;
     if (at == FEATURES_COUNT_MAX || (features->tags[at] == tag) == is_set)
         return false;
     for (; !is_set && at + 1 < FEATURES_COUNT_MAX; at++)
