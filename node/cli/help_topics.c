@@ -143,7 +143,8 @@ static const struct command_option EXIT_CODES[] = {
     {"5",
      .help = "partial result: the output is valid but may be incomplete, because a node that has part of the "
              "data is offline or did not answer. For `logs`: part of the output is missing. For `import`: "
-             "something could not be converted. For `leave`: the node may have the only copy of something"},
+             "something could not be converted. For `drain` and `leave`: the node may have the only copy of "
+             "something"},
     {"6", .help = "drift: `apply --dry-run --exit-code` found jobs that differ from the files"},
     {0},
 };

@@ -283,6 +283,17 @@ class Collecting(FilesCase):
             self.assertEqual((row["outcome"], row["files_bytes"] > 0), (outcome, has_files), row)
             self.assertIn(code, codes_of(row) or [None])
 
+    def test_a_drain_says_that_no_other_node_has_taken_its_files(self):
+        one = self.fleet.first_node()
+        one.add("a", "--node", "one", "--collect", self.write("out", b"1"), "--", "true")
+        self.run_job(one, "a")
+        one.run("drain")  # a fleet of one has no use for a second copy
+        one.run("drain", "--undo")
+        self.fleet.join("two", one).stop()
+        self.write("out", b"2")
+        one.run("run", "a", "--wait", status=None)
+        self.assertIn("only copy", one.run("drain", status=5).stdout)
+
     def test_a_downstream_run_does_not_take_a_failed_collection_for_an_empty_one(self):
         one = self.fleet.first_node()
         one.add("up", "--attach", self.write("data", b"1"), "--collect", "out", "--shell", "mkfifo out")

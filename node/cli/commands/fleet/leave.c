@@ -163,12 +163,13 @@ int commands_drain(const struct command_line *line)
     json_auto_t *before = fetch_owners(&client);
     // Disable the timeout, because the agent replies only after its running jobs have finished.
     client.no_timeout = true;
-    if (client_execute(&client, &request) != COMMAND_DONE)
+    const int status = client_execute(&client, &request);
+    if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(&client);
     AUTO_FREE char *text = base_copy_text(client.end.text);
     json_auto_t *after = fetch_owners(&client), *moved = compare_owners(before, after, own_name);
     RESULT_SHOW(drain_document(line, json_incref(moved), text), print_moved(moved, text));
-    return COMMAND_DONE;
+    return status;
 }
 
 // ---- leave ----

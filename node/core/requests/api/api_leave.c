@@ -99,6 +99,16 @@ void api_drain(struct api *api, uint64_t client, const struct control_request *r
     answer_continue_at(api->answers, answer, api->self->now_ms);
 }
 
+// Returns true if the fleet has other nodes. This checks the list of admitted nodes rather than gossip,
+// because a node that just joined may not have heard from any peer yet.
+static bool has_others(const struct api *api)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (!node_id_equal(&node->id, &api->self->id) && fleet_state_of(api->fleet, &node->id) != FLEET_LEFT)
+            return true;
+    return false;
+}
+
 void api_drain_more(struct api *api, struct answer *answer)
 {
     size_t kept = 0;
@@ -108,10 +118,10 @@ void api_drain_more(struct api *api, struct answer *answer)
     }
     coalesce_write_all(api->runs);
     char job[NAME_JOB_SIZE]; // a drained node is usually switched off next
-    const enum handover_state state =
-        has_other_runs(api) || api->runs->finished_count || may_move(api) ? HANDOVER_BUSY
-        : fleet_is_alone(api->fleet)                                      ? HANDOVER_DONE
-                                     : handover_poll(&api->ledger->contents, job);
+    const enum handover_state state = has_other_runs(api) || api->runs->finished_count || may_move(api)
+                                          ? HANDOVER_BUSY
+                                      : !has_others(api) ? HANDOVER_DONE
+                                                         : handover_poll(&api->ledger->contents, job);
     if (state == HANDOVER_BUSY) {
         answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
         return;
@@ -120,7 +130,7 @@ void api_drain_more(struct api *api, struct answer *answer)
         kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER &&
                 !transient_is_job(api->jobs->items[i]->name);
     if (state == HANDOVER_FAILED)
-        answer_close(api->answers, answer, 0,
+        answer_close(api->answers, answer, 5,
                      "drained, but this node may have the only copy of files of job %s; see `katydid status`",
                      name_short_job(job));
     else if (kept)
@@ -138,16 +148,6 @@ void api_leave(struct api *api, uint64_t client, const struct control_request *r
     answer->deadline_ms = api->self->now_ms + FIND_PEER_MS;
     answer_continue_at(api->answers, answer, api->self->now_ms);
     gossip_share(api->fleet->gossip);
-}
-
-// Returns true if the fleet has other nodes. This checks the list of admitted nodes rather than gossip,
-// because a node that just joined may not have heard from any peer yet.
-static bool has_others(const struct api *api)
-{
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        if (!node_id_equal(&node->id, &api->self->id) && fleet_state_of(api->fleet, &node->id) != FLEET_LEFT)
-            return true;
-    return false;
 }
 
 static bool runs_service(const struct api *api)
