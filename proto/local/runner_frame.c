@@ -142,7 +142,7 @@ static void usage(struct wire *wire, struct frame *frame)
 static void action(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->signal.action, 1);
-    wire_check(wire, frame->signal.action >= FRAME_TERM && frame->signal.action <= FRAME_CONTINUE);
+    wire_check(wire, frame->signal.action >= FRAME_TERM && frame->signal.action <= FRAME_ABANDON);
 }
 
 // Encodes or decodes the union of `zone`, `build` and `file_change`.

@@ -199,6 +199,7 @@ enum frame_signal {
     // exits
     FRAME_STOP,
     FRAME_CONTINUE,
+    FRAME_ABANDON, // gives up collecting the files of a command that has ended
 };
 
 enum {

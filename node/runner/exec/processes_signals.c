@@ -96,6 +96,8 @@ void processes_signal(struct processes *processes, struct processes_run *run, en
     case FRAME_CONTINUE:
         processes_thaw(processes, run, now_ms);
         break;
+    case FRAME_ABANDON:
+        break;
     }
 }
 

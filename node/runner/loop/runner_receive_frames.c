@@ -147,9 +147,9 @@ static void on_signal(struct runner *runner, const struct frame *frame)
 {
     struct processes_run *run = processes_find(&runner->processes, &frame->run);
     // The cancellation of a task comes from its owner too, and must not cost the files that it has left.
-    if (run && processes_is_finishing(run) && run->frame.result.status == LEDGER_CANCELLED)
-        return;
-    if (run && processes_is_finishing(run) && frame->signal.action <= FRAME_KILL)
+    if (run && processes_is_finishing(run) &&
+        (frame->signal.action == FRAME_ABANDON ||
+         (frame->signal.action <= FRAME_KILL && run->frame.result.status != LEDGER_CANCELLED)))
         finish_files_cancel(runner, run);
     else if (run)
         processes_signal(&runner->processes, run, frame->signal.action, PROCESSES_CANCELLED, clock_now_ms());

@@ -1,4 +1,5 @@
 # test_staging.py - runs find their files complete and unchanged, and what they collect reaches their results.
+import concurrent.futures
 import contextlib
 import hashlib
 import os
@@ -247,6 +248,23 @@ class Faults(FilesCase):
         one.start()
         two.start()
         self.assertEqual(self.output(two, "a", self.await_end(two, "a")), ["here"])
+
+    def test_a_second_cancel_ends_the_collection(self):
+        one = self.fleet.first_node()
+        out = self.fleet.path("out")
+        one.add("a", "--collect", out, "--shell", f"head -c 64M /dev/zero | tr '\\0' x >{out}; touch {out}.done; exec sleep 999")
+        one.run("run", "a")
+        fleet.wait_until(lambda: os.path.exists(f"{out}.done"), 60, "the file is written")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            helper = pool.submit(self.catch_helper, one, lambda: True)
+            try:
+                one.run("cancel", "a")
+                helper.result(60)
+            finally:
+                self.write("end", b"")
+        time.sleep(1)  # SECOND_CANCEL_MS
+        one.run("cancel", "a")
+        self.assertIn("collect_interrupted", codes_of(self.await_end(one, "a")))
 
     def test_unpacking_and_collecting_survive_faults(self):
         one = self.fleet.first_node()

@@ -377,7 +377,7 @@ void sim_processes_unfreeze_all(struct sim_runner *runner)
 void sim_processes_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action)
 {
     struct sim_run *run = find(runner, id);
-    if (!run || run->state != SIM_RUN_LIVE)
+    if (!run || run->state != SIM_RUN_LIVE || action == FRAME_ABANDON)
         return;
     if (action == FRAME_STOP) {
         sim_queue_frozen(runner->node, run);

@@ -1,5 +1,6 @@
 #include "node/core/jobs/run/local_runs.h"
 
+#include "crdt/hlc_stamp.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/self.h"
@@ -12,6 +13,8 @@
 #include <string.h>
 
 #define MODULE local_runs
+
+enum { SECOND_CANCEL_MS = 1000 }; // requests that are signed closer together may come from one command
 
 static void run_free(struct run *run)
 {
@@ -217,7 +220,7 @@ void runs_settled(struct runs *runs)
     }
 }
 
-void runs_cancel(struct runs *runs, const char *job, const struct run_id *only)
+void runs_cancel(struct runs *runs, const char *job, const struct run_id *only, uint64_t stamp)
 {
     for (size_t i = 0; i < runs->count; i++) {
         struct run *run = runs->items[i];
@@ -226,6 +229,9 @@ void runs_cancel(struct runs *runs, const char *job, const struct run_id *only)
             continue;
         run->is_cancelled = true;
         runs_signal(runs, run, FRAME_TERM);
+        if (run->cancel_stamp && stamp_wall_ms(stamp) >= stamp_wall_ms(run->cancel_stamp) + SECOND_CANCEL_MS)
+            runs_signal(runs, run, FRAME_ABANDON);
+        run->cancel_stamp = MAX_OF(run->cancel_stamp, stamp);
     }
 }
 

@@ -64,6 +64,7 @@ struct run {
     int64_t share_wait_ms;    // wall time since which its condition command has had no room, or 0
     bool output_ended;
     bool is_cancelled;
+    uint64_t cancel_stamp;   // of the newest request that has cancelled the run, or 0
     bool is_service;         // started under a definition with `restart: always` (job/services.h)
     const char *stop_reason; // static; why the service was told to stop, or NULL
     bool is_checked;         // see FRAME_CHECKED
@@ -149,8 +150,9 @@ void runs_signal(struct runs *runs, const struct run *run, enum frame_signal act
 // Returns true if the occurrence's due time is far in the future. This means that the run was started while
 // the clock was wrongly set ahead.
 bool runs_is_future(const struct runs *runs, const struct attempts_key *key);
-// Asks the runner to stop the run `only`, or all runs of `job` if `only` is NULL.
-void runs_cancel(struct runs *runs, const char *job, const struct run_id *only);
+// Asks the runner to stop the run `only`, or all runs of `job` if `only` is NULL. `stamp` is that of an
+// operator's request, or 0. A second request also ends the collection of files.
+void runs_cancel(struct runs *runs, const char *job, const struct run_id *only, uint64_t stamp);
 
 // Frees a finished run. A small struct run_end is kept in its place until the run's result is on disk.
 void runs_end(struct runs *runs, struct run *run);

@@ -249,7 +249,7 @@ static void handle_dispatch(struct takeovers *takeovers, struct job *job,
         vote_deferral_on_start(takeovers->schedule, job, message);
     if (has_started(takeovers, job, claim)) {
         if (is_current && is_cancel)
-            runs_cancel(takeovers->runs, job->name, &claim->run);
+            runs_cancel(takeovers->runs, job->name, &claim->run, 0);
     } else if (!is_current || claim->executor_generation != takeovers->self->announced) {
         if (message->is_overdue || ledger_epoch_compare(&claim->epoch, &job->ownership.promised) < 0)
             send_reply(takeovers, message, MESSAGE_DISPATCH_REFUSED);

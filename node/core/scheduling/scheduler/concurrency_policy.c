@@ -227,7 +227,7 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
     case DEFINITION_BUSY_QUEUE:
         break;
     case DEFINITION_BUSY_REPLACE:
-        runs_cancel(schedule->runs, job->name, NULL);
+        runs_cancel(schedule->runs, job->name, NULL, 0);
         remote_dispatch_cancel(schedule, job, NULL);
         break;
     case DEFINITION_BUSY_DEFAULT:

@@ -305,7 +305,7 @@ static void cancel_task(struct fanout *fanout, const struct attempts_row *task)
     if (!open || open->is_cancelled || task->skip != LEDGER_OPEN)
         return;
     const struct run_id run = open->run;
-    runs_cancel(fanout->schedule->runs, fanout->job->name, &run);
+    runs_cancel(fanout->schedule->runs, fanout->job->name, &run, 0);
     schedule_cancel(fanout->schedule, fanout->job, &run);
 }
 

@@ -94,7 +94,7 @@ static void cancel_batch(struct schedule *schedule, struct job *job, const struc
         schedule_close(schedule, job, &key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     } else if (open) {
         const struct run_id run = open->run;
-        runs_cancel(schedule->runs, job->name, &run);
+        runs_cancel(schedule->runs, job->name, &run, 0);
         schedule_cancel(schedule, job, &run);
     }
     schedule_settle_files(schedule, &key.cause, true, false);

@@ -255,9 +255,11 @@ static bool is_covered(const struct schedule *schedule, const struct job *job, c
            (!is_signed && is_fresh(schedule, request) && at_ms <= schedule->self->wall_ms);
 }
 
-static void cancel_run(struct schedule *schedule, const char *name, struct job *job, const struct run_id *run)
+static void cancel_run(struct schedule *schedule, const char *name, struct job *job, const struct run_id *run,
+                       const struct run_request *request)
 {
-    runs_cancel(schedule->runs, name, run);
+    // One command may cancel both a run and its chain run.
+    runs_cancel(schedule->runs, name, run, request->cancelled_chain ? 0 : request->stamp);
     if (job)
         schedule_cancel(schedule, job, run);
 }
@@ -273,7 +275,7 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
     if (!request->cancelled_chain && !run_id_equal(&request->run, &(struct run_id){{0}})) {
         if (job)
             backlog_cancel(schedule, job, &request->run);
-        cancel_run(schedule, name, job, &request->run);
+        cancel_run(schedule, name, job, &request->run, request);
         return;
     }
     for (size_t i = 0; job && job->row && i < job->attempts.count; i++) {
@@ -290,9 +292,9 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
     for (struct inquiry *run = NULL; (run = inquiry_next(schedule->self, INQUIRY_SUMMARY, name, run));)
         inquiry_wake(schedule->self, run, 0); // it may only be waiting for offline nodes
     if (!request->cancelled_chain && (!job || !job->row || !has_later))
-        cancel_run(schedule, name, job, NULL);
+        cancel_run(schedule, name, job, NULL, request);
     for (size_t i = 0; has_later && i < count; i++)
-        cancel_run(schedule, name, job, &covered[i]);
+        cancel_run(schedule, name, job, &covered[i], request);
     if (job && job->spec.has_event_trigger && !request->cancelled_chain)
         outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_FILE_CANCEL,
                                                               .start.due_ms = stamp_wall_ms(request->stamp),

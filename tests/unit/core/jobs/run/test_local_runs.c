@@ -130,11 +130,11 @@ static void cancel_stops_only_the_active_runs_of_the_job(void **state)
     struct run *first = start(backup, 1), *over = start(backup, 2), *other = start(report, 1);
     over->progress.state = ATTEMPT_ENDED;
     support_core_drain(core);
-    runs_cancel(&core->runs, "main/backup", NULL);
+    runs_cancel(&core->runs, "main/backup", NULL, 0);
     assert_memory_equal(&support_core_next_frame(core, FRAME_SIGNAL)->run, &first->id, sizeof first->id);
     assert_true(first->is_cancelled && !over->is_cancelled && !other->is_cancelled);
     first->is_cancelled = false;
-    runs_cancel(&core->runs, "", &other->id);
+    runs_cancel(&core->runs, "", &other->id, 0);
     assert_true(!first->is_cancelled && !over->is_cancelled && other->is_cancelled);
 }
 

@@ -79,7 +79,7 @@ static void cancelled_run_is_not_a_failure(void **state)
     (void)state;
     struct run *run = start(support_definition("backup"));
     report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
-    runs_cancel(&core->runs, "main/backup", NULL);
+    runs_cancel(&core->runs, "main/backup", NULL, 0);
     close_output(run);
     report(run, (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_FAILED, .result.signal = 15});
     assert_int_equal(result()->status, LEDGER_CANCELLED);
