@@ -11,3 +11,10 @@ const char *collection_failure_find(const char *reason)
         clause = reason_find(reason, CODES[i]);
     return clause;
 }
+
+const char *collection_find_note(const char *reason)
+{
+    const char *clause = collection_failure_find(reason);
+    clause = clause ? clause : reason_find(reason, REASON_COLLECT_NO_MATCH);
+    return clause ? clause : reason_find(reason, REASON_UPSTREAM_FILES_EMPTY);
+}

@@ -342,6 +342,7 @@
     ROW(FILES_FOREIGN, OTHER, "cannot take the files of {job:job}: it is no upstream job in the same namespace") \
     ROW(FILES_CHANGED, OTHER, "$KATYDID_FILES was changed|, which is undone before the next run") \
     ROW(COLLECT_NO_MATCH, OTHER, "no file to collect matches {pattern}") \
+    ROW(UPSTREAM_FILES_EMPTY, OTHER, "got no upstream files|; check `collect` of the jobs before it") \
     ROW(COLLECT_FAILED, OTHER, "cannot collect the files: {error}") \
     ROW(COLLECT_NO_SPACE, OTHER, "no space for the collected files on this node") \
     ROW(COLLECT_IN_TASK, OTHER, "a task could not collect all its files") \

@@ -116,8 +116,9 @@ struct check {
     struct run_id copies[FILES_FOLDER_COUNT];
     char files_key[2 * HASH_SIZE + 1]; // the KEY of files_helper.h
     struct reason files_failure;
-    struct hash needed; // hash of the missing record, after CHECK_NEED
-    uint8_t rule;       // number of the rule that failed, after CHECK_DENIED
+    bool lacks_upstream_files; // the job takes them, but no upstream run has collected any
+    struct hash needed;        // hash of the missing record, after CHECK_NEED
+    uint8_t rule;              // number of the rule that failed, after CHECK_DENIED
     struct reason reason;
 };
 

@@ -72,6 +72,7 @@ struct processes_files { // what must follow the command before the run has a re
     char user[NAME_SIZE];
     struct files_task task; // owned; it has a grant if the run collects
     struct files_helper helper;
+    bool lacks_upstream_files; // as in struct check
 };
 
 struct processes_run {

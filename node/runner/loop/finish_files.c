@@ -31,6 +31,8 @@ static void complete(struct runner *runner, struct processes_run *run, const str
     struct processes_files *files = &run->files;
     if (report && files->task.grants.size)
         add_collection(&run->frame, report);
+    if (files->lacks_upstream_files && run->frame.pid)
+        frame_add_reason(&run->frame, REASON_CONST(UPSTREAM_FILES_EMPTY));
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
         if (staged_release(&runner->staged, &files->copies[i],
                            report ? &report->fingerprints[i] : &(struct hash){{0}}))

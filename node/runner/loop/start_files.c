@@ -133,6 +133,7 @@ static uint8_t request_copy(struct runner *runner, struct check *check, enum fil
         files_task_add(&sources, check->files_key);
     } else {
         add_upstreams(&sources, check);
+        check->lacks_upstream_files = !sources.grants.size;
     }
     if (check->files_failure.packed[0])
         return 0;
@@ -247,7 +248,7 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
 {
     const struct definition *definition = &check->definition;
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
-    struct processes_files plan = {0};
+    struct processes_files plan = {.lacks_upstream_files = check->lacks_upstream_files};
     bool is_checked[FILES_FOLDER_COUNT];
     memcpy(plan.copies, check->copies, sizeof plan.copies);
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)

@@ -180,6 +180,8 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
         WIRE_NUMBER(wire, run->final_limit_ms, 8);
         wire_bool(wire, &run->is_handed_back);
     }
+    if (wire->out || wire->reader.rest.size)
+        wire_bool(wire, &run->files.lacks_upstream_files);
     return true;
 }
 

@@ -312,6 +312,15 @@ class Collecting(FilesCase):
         one.run("run", "a", "--wait", status=None)
         self.assertIn("only copy", one.run("drain", status=5).stdout)
 
+    def test_a_chain_says_that_nothing_was_collected_or_passed_on(self):
+        one = self.fleet.first_node()
+        one.add("a", "--collect", "typo-a", "--", "true")
+        one.add("b", "--after", "a", "--collect", "typo-b", "--", "true")
+        one.add("c", "--after", "b", "--upstream-files", "--success-pattern", "fine", "--shell", "echo fine; false")
+        said = one.run("run", "a", "--chain").stdout
+        for text in said, one.run("runs", one.ended("a")[0]["run"], "--chain").stdout:
+            self.assertRegex(text, "(?s)typo-a.*typo-b.*no upstream files")
+
     def test_a_downstream_run_does_not_take_a_failed_collection_for_an_empty_one(self):
         one = self.fleet.first_node()
         one.add("up", "--attach", self.write("data", b"1"), "--collect", "out", "--shell", "mkfifo out")

@@ -9,6 +9,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/table_grid.h"
 #include "node/cli/output/wrap.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
@@ -58,7 +59,8 @@ static void print_steps(const struct list *list, const struct chain_view *view)
     AUTO_FREE char *summary = chain_text_summary(view);
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (const struct control_run *row = view->steps; row < view->steps + view->count; row++) {
-        const bool is_plain = row->status == LEDGER_OK || row->step == CONTROL_STEP_NOT_REACHED;
+        const bool is_plain = (row->status == LEDGER_OK && !collection_find_note(row->reason)) ||
+                              row->step == CONTROL_STEP_NOT_REACHED;
         grid_add(&grid, row->job[0] ? name_short_job(row->job) : "?");
         add_state(&grid, row);
         grid_add(&grid, row->node[0] ? row->node : "-");

@@ -7,6 +7,7 @@
 #include "node/cli/output/result.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/chain_key.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/hash_index.h"
@@ -33,7 +34,7 @@ static void follower_deinit(struct follower *follower)
 
 static void print_run(const struct control_run *row)
 {
-    const bool is_ok = row->status == LEDGER_OK;
+    const bool is_ok = row->status == LEDGER_OK, is_plain = is_ok && !collection_find_note(row->reason);
     struct print_text took = {""}, log = {""};
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
@@ -42,8 +43,8 @@ static void print_run(const struct control_run *row)
                            row->started_ms ? print_hex(&row->run, 4).text : name_short_job(row->job),
                            print_hex(&row->run, 4).text);
     print_line("%s: %s%s%s%s%s%s%s", name_short_job(row->job), ledger_status_text(row->status),
-               is_ok ? "" : ": ", is_ok ? "" : reason_text(row->reason).text, row->node[0] ? ", on " : "",
-               row->node, took.text, log.text);
+               is_plain ? "" : ": ", is_plain ? "" : reason_text(row->reason).text,
+               row->node[0] ? ", on " : "", row->node, took.text, log.text);
     fflush(stdout);
 }
 

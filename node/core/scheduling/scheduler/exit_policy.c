@@ -102,8 +102,7 @@ void exit_policy_enforce(struct schedule *schedule, struct run *run)
 
 static void set_result(struct run *run, enum ledger_status status, const char *why)
 {
-    const char *failure = collection_failure_find(run->ended.reason),
-               *note = failure ? failure : reason_find(run->ended.reason, REASON_COLLECT_NO_MATCH);
+    const char *note = collection_find_note(run->ended.reason);
     const bool lacks_output = reason_find(run->ended.reason, REASON_OUTPUT_INCOMPLETE) != NULL;
     struct reason reason = {0};
     reason_append(&reason, why);
