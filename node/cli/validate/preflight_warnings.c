@@ -9,6 +9,7 @@
 #include "node/cli/output/password_hint.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "node/runner/exec/environment.h"
 #include "node/runner/exec/exec_check.h"
 #include "proto/reason/reason.h"
 
@@ -106,6 +107,22 @@ static void check_day_fields(const struct check *check)
     }
 }
 
+void warnings_check_collect(struct warnings *warnings, const struct definition *definition)
+{
+    const bool may_overlap = definition->fanout.kind == SPREAD_SHARDS ||
+                             definition->fanout.kind == SPREAD_TASKS || definition_has_each(definition) ||
+                             definition_parallel_count(definition) > 1;
+    for (size_t i = 0; may_overlap && i < definition->files.collect_count; i++) {
+        const char *pattern = definition->files.collect[i];
+        if (!strchr(pattern, '$') && (pattern[0] == '/' || !environment_works_in_files(definition)))
+            print_warning(
+                &(struct check){.warnings = warnings, .definition = definition},
+                "runs on one node share %.200s and may collect each other's files; put $KATYDID_RUN "
+                "into the path, or work in the private folder that --attach gives each",
+                pattern);
+    }
+}
+
 size_t warnings_check_local(struct warnings *warnings, struct session *session,
                             const struct definition *definition)
 {
@@ -116,6 +133,7 @@ size_t warnings_check_local(struct warnings *warnings, struct session *session,
     if (password_hint_find(definition, hint))
         print_warning(&check, "%s", hint);
     check_day_fields(&check);
+    warnings_check_collect(warnings, definition);
     if (demand_nodes_load(&session->client, &warnings->nodes) != COMMAND_DONE)
         return 0;
     for (const struct control_member *member = nodes->members;

@@ -29,6 +29,8 @@ void warnings_deinit(struct warnings *warnings);
 // the number of nodes that the job may run on.
 size_t warnings_check_local(struct warnings *warnings, struct session *session,
                             const struct definition *definition);
+// Warns if tasks or overlapping runs would collect each other's files. Part of warnings_check_local().
+void warnings_check_collect(struct warnings *warnings, const struct definition *definition);
 // Asks other nodes to check a job that is already saved, and prints their warnings. Only applies to jobs that
 // select nodes by name or label, or that run on all nodes.
 void warnings_check_remote(struct warnings *warnings, struct session *session,

@@ -321,6 +321,13 @@ class Collecting(FilesCase):
         for text in said, one.run("runs", one.ended("a")[0]["run"], "--chain").stdout:
             self.assertRegex(text, "(?s)typo-a.*typo-b.*no upstream files")
 
+    def test_tasks_that_would_collect_from_one_folder_get_a_warning(self):
+        one = self.fleet.first_node()
+        for warns, *words in ((True, "submit", "--collect", "out"), (False, "submit", "--collect", "$KATYDID_RUN.out"),
+                              (False, "submit", "--collect", "out", "--attach", self.write("data", b"1")),
+                              (True, "add", "a", "--collect", "out", "--shards", "2"), (False, "add", "b", "--collect", "out")):
+            self.assertEqual("each other's" in one.run(*words, *fleet.USER, "--", "true").stderr, warns, words)
+
     def test_a_downstream_run_does_not_take_a_failed_collection_for_an_empty_one(self):
         one = self.fleet.first_node()
         one.add("up", "--attach", self.write("data", b"1"), "--collect", "out", "--shell", "mkfifo out")

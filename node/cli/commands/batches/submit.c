@@ -19,6 +19,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
@@ -72,6 +73,8 @@ static int submission_init(struct submission *submission, const struct command_l
 static int check_nodes(struct submission *submission, const struct definition *chunk)
 {
     struct demand_nodes *nodes = &submission->nodes;
+    if (!nodes->count) // only for the first chunk
+        warnings_check_collect(&(struct warnings){0}, chunk);
     RETURN_IF_ERROR(demand_nodes_load(&submission->session.client, nodes));
     for (size_t i = 0; i < nodes->count; i++)
         if (demand_may_run(&submission->session.signer, chunk, &nodes->members[i]))
