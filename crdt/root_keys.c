@@ -195,8 +195,26 @@ void root_keys_apply(struct authority_log *log, struct authority_log_entry *chec
     assert(!ancestor);
     log->checkpoint = checkpoint;
     log->has_fork = log->has_rival = false;
+    log->vouched_count = 0;
     log->rewind_count += has_changed;
     drop_surplus(log);
+}
+
+void root_keys_send_all(const struct authority_log *log, void (*send)(void *context, struct bytes entry),
+                        void *context)
+{
+    for (size_t first = 0, end = 0; first < log->entry_count; first = end) {
+        const struct authority_log_entry *last;
+        do
+            last = log->entries[end++];
+        while (end < log->entry_count && (last->is_void || last != last->checkpoint));
+        for (size_t i = end; last == last->checkpoint && i-- > first;)
+            if (!log->entries[i]->is_void)
+                send(context, buffer_view(&log->entries[i]->envelope));
+        for (size_t i = first; i < end; i++)
+            if (!log->entries[i]->is_void)
+                send(context, buffer_view(&log->entries[i]->envelope));
+    }
 }
 
 // --- void entries that nobody has reviewed ---

@@ -27,6 +27,12 @@ uint64_t root_keys_next_term(const struct authority_log *log);
 // Returns true if the entry is void, and no checkpoint of the active chain says that its signer knew of it.
 bool root_keys_is_unreviewed(const struct authority_log *log, const struct authority_log_entry *entry);
 
+// Calls `send` for the entries that are not void, parents first. Each checkpoint and its ancestors in the
+// term before it also come ahead of that term, newest first, so that a node whose log a thief has filled
+// knows which entries to admit.
+void root_keys_send_all(const struct authority_log *log, void (*send)(void *context, struct bytes entry),
+                        void *context);
+
 // --- for authority_log.c ---
 
 // Judges a new entry that is linked to its parent, and sets its `checkpoint` and `is_void`. Returns 0 if the

@@ -179,7 +179,8 @@ void seen_raise_number(struct seen_versions *seen, uint64_t key, uint64_t mark)
 void seen_add_node(struct seen_versions *seen, const struct node_id *node, const struct node_id *signer,
                    uint64_t serial, bool is_expelled)
 {
-    seen_raise_number(seen, seen_key_of_node(SEEN_NODE, node, signer), serial);
+    if (!table_record_is_crafted(serial, clock_wall_ms())) // a revocation makes such a record void
+        seen_raise_number(seen, seen_key_of_node(SEEN_NODE, node, signer), serial);
     if (is_expelled)
         seen_raise(seen, seen_key_of_node(SEEN_EXPULSION, node, signer), 1);
 }

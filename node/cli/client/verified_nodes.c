@@ -206,7 +206,6 @@ static uint64_t find_mark(const struct session *session, enum seen_kind kind,
         const uint64_t mark =
             seen_get(session->trust.seen, seen_key_of_node(kind, &node->id, &log->operators[i].id));
         if (authority_log_was_unrestricted(&log->operators[i]) &&
-            !table_record_is_crafted(mark, clock_wall_ms()) &&
             !authority_log_restores(log, &log->operators[i].id, &node->id))
             highest = MAX_OF(highest, mark);
     }

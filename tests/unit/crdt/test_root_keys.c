@@ -318,6 +318,11 @@ static void fill_term(struct world *world, const struct item *first)
     }
 }
 
+static void receive(void *log, struct bytes entry)
+{
+    (void)!authority_log_add(log, entry, &(uint64_t){0});
+}
+
 static void a_full_log_admits_the_ancestors_of_a_checkpoint(void **state)
 {
     (void)state;
@@ -329,9 +334,11 @@ static void a_full_log_admits_the_ancestors_of_a_checkpoint(void **state)
                       *rotation = sign(&world, RECOVERY, third, checkpoint(1, SUCCESSOR, RECOVERY));
     assert_int_equal(add(&world, third), AUTHORITY_LOG_GAP); // the root key vouches for nothing
     assert_int_equal(add(&world, second), AUTHORITY_LOG_FULL);
-    for (int sync = 0; sync < 3; sync++)
-        for (const struct item *item = second; item <= rotation; item++)
-            (void)add(&world, item);
+    CLEANUP(world_deinit) struct world owner = {0};
+    world_init(&owner, true);
+    for (const struct item *item = second; item <= rotation; item++)
+        assert_int_equal(add(&owner, item), 0);
+    root_keys_send_all(&owner.log, receive, &world.log);
     assert_true(may_sign(&world, SUCCESSOR) && may_act(&world, OPERATOR + 1));
 }
 

@@ -5,6 +5,7 @@
 #include "crdt/event_set.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "crdt/root_keys.h"
 #include "crdt/set_reconcile.h"
 #include "crdt/table_record.h"
 #include "gossip/members.h"
@@ -419,6 +420,11 @@ void sync_on_first_peer(struct net *net, const struct node_id *node)
     request_members(net, node, SYNC_MEMBERS);
 }
 
+static void add_entry(void *batch, struct bytes entry)
+{
+    batch_add(batch, entry);
+}
+
 bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes body)
 {
     struct reader reader = reader_of(body);
@@ -433,9 +439,10 @@ bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes
                                     !authority_log_has(log, head.number, &head.id.hash);
     const bool has_branches = log->entry_count > log->chain_count;
     struct batch batch = {.net = net, .to = from};
-    for (size_t i = is_on_other_branch || has_branches ? 0 : authority_log_index_of(log, number);
-         i < log->entry_count; i++)
-        if (!log->entries[i]->is_void)
+    if (is_on_other_branch || has_branches)
+        root_keys_send_all(log, add_entry, &batch);
+    else
+        for (size_t i = authority_log_index_of(log, number); i < log->entry_count; i++)
             batch_add(&batch, buffer_view(&log->entries[i]->envelope));
     batch_flush(&batch);
     static const uint8_t FROM_FIRST[8] = {1}; // names no last entry, so it causes no request in return

@@ -595,7 +595,9 @@ size_t ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t
         const int outcome = add_from_peer(ingest, &(struct node_id){{0}}, list.items[i], true);
         if (outcome == 0)
             apply_and_retry(ingest);
-        refused_count += outcome && outcome != INGEST_KNOWN;
+        // The ancestors of a checkpoint come newest first, and so lack their parents.
+        refused_count += outcome == INGEST_SIGNER_UNKNOWN ? !ingest->self->authority.vouched_count
+                                                          : outcome && outcome != INGEST_KNOWN;
     }
     return refused_count;
 }

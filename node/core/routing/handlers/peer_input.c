@@ -4,6 +4,7 @@
 #include "crdt/directory_record.h"
 #include "crdt/node_directory.h"
 #include "crdt/record_queue.h"
+#include "crdt/root_keys.h"
 #include "gossip/gossip.h"
 #include "gossip/random.h"
 #include "node/core/core_state.h"
@@ -405,18 +406,12 @@ static bool send_hello(struct core *core, struct link *link)
     return stream_confirm(&link->stream, buffer_view(&payload)) == 0;
 }
 
-static void send_proof_record(struct link *link, struct bytes record)
+static void send_proof_record(void *context, struct bytes record)
 {
+    struct link *link = context;
     CLEANUP(buffer_deinit) struct buffer body = {0};
     message_list_encode(&record, 1, &body);
     (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body)); // the caller reports a bad proof
-}
-
-static void send_authority(const struct authority_log *log, struct link *link)
-{
-    for (size_t i = 0; i < log->entry_count; i++)
-        if (!log->entries[i]->is_void)
-            send_proof_record(link, buffer_view(&log->entries[i]->envelope));
 }
 
 // Sends the records that prove this node's membership to a caller that does not know it. The authority log
@@ -424,7 +419,10 @@ static void send_authority(const struct authority_log *log, struct link *link)
 static void send_proof(struct core *core, struct link *link)
 {
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
-    send_authority(&core->self.authority, link);
+    const struct authority_log *log = &core->self.authority;
+    for (size_t i = 0; i < log->entry_count; i++)
+        if (!log->entries[i]->is_void)
+            send_proof_record(link, buffer_view(&log->entries[i]->envelope));
     directory_prove(&core->self.directory, &core->self.id, &proof);
     for (size_t i = 0; i < proof.count; i++)
         send_proof_record(
@@ -436,7 +434,10 @@ static void send_proof(struct core *core, struct link *link)
 static bool receive_proof(struct core *core, struct link *link, const struct stream_event *event)
 {
     link->proof_size += 1 + event->payload.size;
-    if (event->type != MESSAGE_RECORDS || link->proof_size > DISCOVERY_PROOF_SIZE_MAX)
+    const size_t size_max = link->errand == LINK_RECALL
+                                ? (size_t)2 * LIMIT_AUTHORITY_COUNT_MAX * LIMIT_AUTHORITY_SIZE_MAX
+                                : DISCOVERY_PROOF_SIZE_MAX;
+    if (event->type != MESSAGE_RECORDS || link->proof_size > size_max)
         return false;
     if (link->errand == LINK_RECALL)
         link->refused_count +=
@@ -469,7 +470,7 @@ static bool confirm_outgoing(struct core *core, struct link *link, const struct 
         return false;
     link->has_passed = true;
     if (link->errand == LINK_RECALL && send_hello(core, link))
-        send_authority(&core->self.authority, link);
+        root_keys_send_all(&core->self.authority, send_proof_record, link);
     if (link->is_test || !send_hello(core, link))
         return false;
     finish_open(core, link, &node->id);
