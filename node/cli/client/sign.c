@@ -461,16 +461,19 @@ static int check_adopted_files(const struct signer *signer, const struct definit
                          name_short_job(job));
 }
 
-// A `collect` pattern is the user's if it is on the command line, or if `origin` has none of anybody else.
+// A `collect` pattern is the user's if it is on the command line, or else if it can be neither from another
+// key's `origin` nor from an export.
 static void remember_patterns(const struct signer *signer, const struct definition *job,
                               const struct gate_origin *origin)
 {
     const bool is_own = origin->patterns == GATE_PATTERNS_NONE ||
                         (origin->patterns == GATE_PATTERNS_TYPED && !gate_is_adopted(signer, origin));
     for (size_t i = 0; i < job->files.collect_count && !is_dry_run(signer); i++) {
-        const char *pattern =
-            is_own ? job->files.collect[i] : command_line_find_nth(signer->line, "collect", i);
-        if (pattern)
+        const char *typed = command_line_find_nth(signer->line, "collect", i),
+                   *pattern = job->files.collect[i];
+        if (typed)
+            gate_remember_pattern(signer->trust, &signer->operator_->id, job, typed);
+        if (is_own && !seen_get(signer->trust->seen, seen_key(SEEN_EXPORTED_PATTERN, "", pattern)))
             gate_remember_pattern(signer->trust, &signer->operator_->id, job, pattern);
     }
 }

@@ -43,7 +43,7 @@ class FileTrust(fleet_case.FleetCase):
     def test_signing_again_makes_no_pattern_the_users(self):
         self.sh(f"katydid add j $U --operator {self.a.operator('bob')} --directory $PWD/src --collect d -- true; katydid run j --wait")
         for edit in ("set j --note one", "set j --note two", "export j | sed 's/note: two/note: three/' >j.yaml; katydid apply j.yaml",
-                     "set j --collect d/kept; mkdir own; katydid fetch j own; katydid revert j"):
+                     "set j --collect d/kept; mkdir own; katydid fetch j own; katydid revert j", "export j >j.yaml; katydid rm j; katydid apply j.yaml; katydid run j --wait"):
             self.sh(f"katydid {edit}")
             self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
         self.sh("test ! -e d; katydid fetch j . --expect d; katydid set j --note four; katydid fetch j .")
@@ -53,7 +53,8 @@ class FileTrust(fleet_case.FleetCase):
     def test_a_node_chooses_no_variable_in_the_users_folder(self):
         self.sh("touch src/a; katydid add j $U --directory $PWD/src --collect '$KATYDID_NODE' -- true; katydid run j --wait; mkdir own")
         self.assertIn("name a new folder", self.sh("katydid fetch j own", 1))
-        self.sh("katydid fetch j new; katydid fetch j own --expect a; katydid set j --node a; katydid fetch j own")
+        self.sh("katydid fetch j new; katydid fetch j own --expect a; katydid set j --node a")
+        self.assertIn("name a new folder", self.sh("katydid fetch j own", 1))  # another key may have chosen the node
         self.sh("katydid set j --collect d; katydid run j --wait; katydid set j --collect '$KATYDID_NODE'")
         self.sh("katydid fetch j own", 1)
         self.sh("test ! -e own/d")
