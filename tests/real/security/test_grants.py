@@ -178,6 +178,13 @@ class OneNode(GrantCase):
         for job in ("own", "second", "first"):
             self.release(job)
 
+    def test_key_keeps_no_resource_idle(self):
+        self.hold(self.grant("bob", "--resource", "gpu=1"), "sit", "--demand", "gpu=1")
+        self.assertEqual(self.hold(self.one.run, "big", "--demand", "gpu=3")["state"], "waiting")
+        self.assertEqual(self.hold(self.one.run, "small", "--demand", "gpu=1")["state"], "running")
+        for job in ("small", "sit", "big"):
+            self.release(job)
+
     def test_key_that_holds_a_resource_is_named(self):
         self.hold(self.grant("bob", "--namespace", "lab"), "lab/sit", "--demand", "gpu=3")
         self.hold(self.one.run, "own", "--demand", "gpu=1", "--expect-within", "1s")

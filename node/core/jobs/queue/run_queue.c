@@ -14,6 +14,7 @@ struct kinds { // the resource kinds in [first, end)
 };
 static const struct kinds SHARED = {QUEUE_SLOTS, QUEUE_PROCESSES}; // resources that a frozen run releases
 static const struct kinds HELD = {QUEUE_PROCESSES, QUEUE_KIND_COUNT};
+static const struct kinds BOTH = {QUEUE_SLOTS, QUEUE_KIND_COUNT};
 
 static bool fits(const struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds)
 {
@@ -600,7 +601,7 @@ static struct queue_entry *find_backfill(const struct queue *queue)
     bool may_one_pass = free.of[QUEUE_LIMITED_SLOTS] < queue->capacity.of[QUEUE_LIMITED_SLOTS];
     for (size_t i = 0; i < queue->running_count; i++) {
         if (queue->running[i]->lane->quota.is_limited)
-            reserve(&attainable, queue->running[i], SHARED, 1);
+            reserve(&attainable, queue->running[i], BOTH, 1);
         else
             may_one_pass &= !queue->running[i]->has_passed;
     }
@@ -610,8 +611,9 @@ static struct queue_entry *find_backfill(const struct queue *queue)
         if (may_pass(&free, entry))
             return entry;
         const bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(&free, entry, HELD);
-        reserve(&free, entry, SHARED, has_held && !may_one_pass && fits(&attainable, entry, SHARED));
-        reserve(&free, entry, HELD, is_new);
+        const bool reserves = !may_one_pass && fits(&attainable, entry, BOTH);
+        reserve(&free, entry, SHARED, has_held && reserves);
+        reserve(&free, entry, HELD, is_new && reserves);
         reserve(&for_limited, entry, SHARED, has_held);
         reserve(&for_limited, entry, HELD, is_new);
     }
