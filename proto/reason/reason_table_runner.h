@@ -388,6 +388,7 @@
     ROW(RELEASE_NOT_REPORTED, OTHER, "the node is older than 1.2, so it neither reports its version nor goes back") \
     ROW(RELEASE_INTERRUPTED, OTHER, "the node restarted twice during the trial") \
     ROW(RELEASE_EXITED, OTHER, "the service exited with code {code:number}") \
+    ROW(RELEASE_NOT_UNDONE, OTHER, "could not go back: the run of v{version:number} ended as {outcome}") \
     ROW(RELEASE_RUN_ENDED, OTHER, "its run ended as {outcome}") \
     ROW(GROUP_EXCEEDED, OTHER, \
         "group {group} has more runs than its limit of {limit:number}, because a node was cut off|; see `katydid queue`") \

@@ -139,6 +139,12 @@ class Releases(fleet_case.FleetCase):
         pi.start()
         fleet.wait_until(lambda: log.read_text() == "good", 90, "the device goes back")
 
+    def test_a_failed_rollback_is_reported(self):
+        self.hub.add("app", "--ensure", "--rollback", "--wait", "--", "mkdir", self.fleet.path("once"))
+        self.hub.run("set", "app", "--wait", "--", "false", status=FAILED)
+        fleet.wait_until(lambda: "release_not_undone" in self.hub.run("--json", "status", status=None).stdout, 60, "status says so")
+        self.assertIn("no known version on 1", self.hub.run("show", "app").stdout)
+
     def test_the_last_good_version_keeps_its_secret(self):
         self.hub.run("secret", "set", "key", stdin="first")
         self.hub.add("app", "--ensure", "--rollback", "--secret", "KEY=key", "--shell", "true", "--wait")

@@ -177,7 +177,8 @@ void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run
         return;
     if (!version) // the start was claimed before the edit
         version = rollout->fallback_selects_self ? &rollout->fallback : &rollout->current;
-    note_version(schedule, job, version);
+    if (job->spec.is_service || version == &rollout->current) // otherwise review_undoing() does
+        note_version(schedule, job, version);
     run->start.definition = version->id;
     // The last good version of the fleet is checked where it has failed, so that it cannot look healthy
     // there.
@@ -249,12 +250,31 @@ static uint64_t review_service(struct schedule *schedule, struct job *job, struc
     return UINT64_MAX;
 }
 
+// A job with `ensure` is back on its last good version only when that has succeeded again.
+static void review_undoing(struct schedule *schedule, struct job *job, enum ledger_status status)
+{
+    struct job_rollout *rollout = job->rollout;
+    if (status == LEDGER_OK) {
+        note_version(schedule, job, &rollout->fallback);
+    } else if (rollout->own.version > rollout->fallback.number &&
+               rollout_choose(schedule->jobs, job) == &rollout->fallback &&
+               rollout->own.phase >= ROLLOUT_FAILED) {
+        rollout->own.version = 0;
+        move(schedule, job, ROLLOUT_FAILED,
+             reason_make(REASON_RELEASE_NOT_UNDONE, rollout->fallback.number, ledger_status_text(status))
+                 .packed);
+    }
+}
+
 static void review_ensured(struct schedule *schedule, struct job *job)
 {
     const struct rollout_version *current = &job->rollout->current;
     const struct ensured_version *last = ensured_get(schedule->sources, job->name);
-    if (last->status == LEDGER_OPEN || last->secrets_stamp != current->secrets_stamp ||
-        rollout_find_ensured(schedule->jobs, job, &last->cause) != current)
+    const struct rollout_version *ended =
+        last->status == LEDGER_OPEN ? NULL : rollout_find_ensured(schedule->jobs, job, &last->cause);
+    if (ended == &job->rollout->fallback)
+        review_undoing(schedule, job, last->status);
+    if (ended != current || last->secrets_stamp != current->secrets_stamp)
         return;
     if (job->rollout->own.phase != ROLLOUT_TRIAL || job->rollout->own.version != current->number)
         note_version(schedule, job, current);
