@@ -17,11 +17,11 @@ def anonymous_bytes_of(pid):
         return next(1024 * int(line.split()[1]) for line in file if line.startswith("Pss_Anon:"))
 
 
-def peak_idle_bytes(agents):
+def peak_idle_bytes(agents, binary=PACKAGED):
     """Measures one of three agents, which owns jobs that are not due."""
     first = agents.first_node()
     agents.join("two", first)
-    node = agents.join("idle", first, binary=PACKAGED)
+    node = agents.join("idle", first, binary=binary)
     for name in ("idle", "one", "two"):
         first.add(f"on-{name}", "--cron", "0 3 29 2 *", "--node", name, "--", "true")
     first.add("anywhere", "--every", "300d", "--", "true")

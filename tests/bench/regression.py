@@ -6,6 +6,7 @@ import os
 import statistics
 import time
 
+import budgets
 import failover
 import flash
 import fleet
@@ -100,6 +101,13 @@ def compare_idle(table, rounds, binaries):
                 table.add(f"idle wake-ups a second, {name}", wakeups[name, 0], wakeups[name, 1], "", AT_MOST)
 
 
+def compare_memory(table, rounds, binaries):
+    for _ in range(rounds):
+        with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(2) as pool:
+            fleets = [stack.enter_context(tables.Agents(binary=binary)) for binary in binaries]
+            table.add("anonymous memory of an idle node", *(size / 1e3 for size in pool.map(budgets.peak_idle_bytes, fleets, binaries)), "kB", "<= 1")
+
+
 def measure(table, rounds, build, against, only):
     binaries = (fleet.BINARY, released.resolve(against, is_optimized=True))
     table.remark(f"regression: the baseline is {against}")
@@ -109,6 +117,7 @@ def measure(table, rounds, build, against, only):
         compare_failover(table, rounds, binaries)
     if only == "timings":
         return
+    compare_memory(table, min(rounds, COUNTED_ROUNDS_MAX), binaries)
     if flash.can_run(table):
         compare_flash(table, min(rounds, COUNTED_ROUNDS_MAX), binaries)
     if traffic.can_run(table, "regression of traffic and wake-ups"):
