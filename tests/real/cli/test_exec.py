@@ -108,10 +108,13 @@ class Exec(fleet_case.FleetCase):
         fleet.wait_until(lambda: [run["copies"] for run in self.a.runs(crashed_name)] == [3], 60, "all nodes know of the run")
         self.c.kill()
         unnoticed = [self.start(*options, "--shell", self.mark("unnoticed")) for options in ((), ("--rolling", "1"))]
+        stopped, _ = self.states("--rolling", "1", "--", "false", status=1)
         self.assertIn("outcome is unknown", crashed.communicate()[1])
         for process in unnoticed:
             self.assertRegex(process.communicate()[0], "2 ok, 1 (offline|failed|not run)")
         self.wait_alive(2)
+        fleet.wait_until(lambda: stopped in str(self.a.status()["findings"]), 30, "status reports the stop")
+        self.a.run("cancel", stopped)
         self.assertRegex(self.exec("--shell", self.mark("now"), status=5).stdout, r"c +offline .*--within")
         self.exec("--rolling", "1", "--shell", self.mark("now"), status=5)
         self.assertIn("c is offline", self.exec("--node", "c", "--", "true", status=1).stderr)

@@ -153,7 +153,9 @@ static int cancel_offline(struct session *session, const struct exec_nodes *node
 static int close_run(struct session *session, const struct exec_report *report, bool is_rolling)
 {
     const struct exec_nodes *nodes = report->nodes;
-    bool is_open = reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED) != NULL;
+    if (reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
+        return COMMAND_DONE;
+    bool is_open = false;
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
         is_open |=
             node->state == EXEC_OFFLINE && !nodes->is_any && (report->awaits_offline || node->task.has_run);
