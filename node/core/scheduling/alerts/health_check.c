@@ -12,6 +12,7 @@
 #include "node/core/jobs/groups/held_permits.h"
 #include "node/core/jobs/job/job_incident.h"
 #include "node/core/jobs/job/job_outcomes.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/live_runs.h"
 #include "node/core/jobs/job/open_occurrences.h"
@@ -307,7 +308,11 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
     if (!latest || !owner_is_replica(schedule->jobs, job))
         return;
     summary->offline_failed_count = (uint16_t)MIN_OF(count, (size_t)UINT16_MAX);
-    if (audience == HEALTH_FOR_METRICS || summary->state >= HEALTH_FAILED)
+    // The failure of an earlier version must not hide what the arbiter says about the current one.
+    const bool is_superseded = job->rollout && job->rollout->names_fallback &&
+                               job->rollout->record.outcome == ROLLOUT_OPEN &&
+                               latest->failure.due_ms < stamp_wall_ms(job->row->active->stamp);
+    if (audience == HEALTH_FOR_METRICS || summary->state >= HEALTH_FAILED || is_superseded)
         return;
     summary->state = HEALTH_FAILED;
     summary->bad_ms = summary->since_ms = summary->last_ms = latest->failure.due_ms;

@@ -149,8 +149,10 @@ static void set_problem(struct schedule *schedule, struct job *job, const char *
     if (strcmp(rollout->problem ? rollout->problem : "", reason) != 0) {
         free(rollout->problem);
         rollout->problem = reason[0] ? base_copy_text(reason) : NULL;
-        rollout->problem_ms = schedule->self->wall_ms + delay_ms;
+        rollout->problem_ms = INT64_MAX;
     }
+    // The same reason gets a shorter delay when a node on trial goes offline.
+    rollout->problem_ms = MIN_OF(rollout->problem_ms, schedule->self->wall_ms + delay_ms);
     if (llabs(schedule->self->wall_ms - rollout->problem_ms) < PATIENCE_MS)
         jobs_wake(schedule->jobs, job);
 }

@@ -338,11 +338,33 @@ static void no_fault_widens_the_first_stage(void **state)
     }
 }
 
+static void an_earlier_failure_does_not_hide_a_silent_canary(void **state)
+{
+    (void)state;
+    struct world world = begin(3, SERVICE);
+    release(&world, BAD);
+    sim_run(world.sim, 20000);
+    release(&world, GOOD);
+    struct sim_node *canary = await_canary(&world);
+    sim_run(world.sim, 1000);
+    sim_node_power_cut(canary);
+    enum reason_code code = REASON_NONE;
+    for (int i = 0; i < 2 && !code; i++) {
+        sim_run(world.sim, 13000);
+        scenario_request(world.sim->nodes[1],
+                         &(struct control_request){.kind = CONTROL_JOBS, .job = "", .run = ""},
+                         collect_problem, &code);
+    }
+    assert_int_equal(code, REASON_RELEASE_NODE_SILENT);
+    scenario_end(world.sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(stages_follow_the_canary_and_pass_an_offline_node),
         cmocka_unit_test(a_rejected_version_never_starts_again),
+        cmocka_unit_test(an_earlier_failure_does_not_hide_a_silent_canary),
         cmocka_unit_test(a_node_goes_back_while_it_is_cut_off),
         cmocka_unit_test(a_node_that_cannot_start_the_version_keeps_the_old_one),
         cmocka_unit_test(a_single_copy_goes_back_and_fails_over_to_the_good_version),
