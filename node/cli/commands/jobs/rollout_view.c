@@ -1,8 +1,10 @@
 #include "node/cli/commands/jobs/rollout_view.h"
 
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/cli/notify/alert_message.h"
 #include "node/cli/output/print.h"
@@ -235,7 +237,7 @@ static void add_outcome(json_t *document, const struct control_job *row)
     json_array_append_new(json_object_get(document, "rollouts"), object_build(describe_outcome, row, NULL));
 }
 
-int rollout_view_wait(struct session *session, const char *job, uint64_t release, json_t *document)
+static int follow(struct session *session, const char *job, uint64_t release, json_t *document)
 {
     enum control_rollout_state state = CONTROL_ROLLOUT_NONE;
     uint64_t overdue_ms = UINT64_MAX;
@@ -267,4 +269,24 @@ int rollout_view_wait(struct session *session, const char *job, uint64_t release
                           print_format("%s: %s", name_short_job(job), summary).text);
         poll(NULL, 0, POLL_MS + (int)MIN_OF(rollout->total_count, 2000U));
     }
+}
+
+static void on_interrupt(int number)
+{
+    static const char TEXT[] =
+        "\nkatydid: stopped waiting, but the rollout goes on; `katydid revert JOB` ends it\n";
+    (void)!write(STDERR_FILENO, TEXT, sizeof TEXT - 1);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+int rollout_view_wait(struct session *session, const char *job, uint64_t release, json_t *document)
+{
+    struct sigaction before;
+    sigaction(SIGINT, NULL, &before);
+    if (before.sa_handler != SIG_IGN)
+        signal(SIGINT, on_interrupt);
+    const int status = follow(session, job, release, document);
+    sigaction(SIGINT, &before, NULL);
+    return status;
 }
