@@ -287,11 +287,10 @@ void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_SIZE])
 
 int add_options_print_error(const struct job_file_error *error)
 {
-    const char *option = error->key ? option_of(error->key, strlen(error->key)) : NULL;
     char text[ADD_OPTIONS_TEXT_SIZE];
     add_options_reword(error->text, text);
-    if (option)
-        return print_usage("--%s: %s", option, text);
+    if (error->option)
+        return print_usage("--%s: %s", error->option, text);
     return print_usage("%s", text);
 }
 

@@ -45,7 +45,7 @@ struct job_file_node {
 
 struct job_file_error {
     struct job_file_position place;
-    const char *key; // job key that caused the error, or NULL if unknown
+    const char *option; // the option for the job key that caused the error, or NULL if unknown
     char text[JOB_FILE_TEXT_SIZE];
 };
 

@@ -90,8 +90,11 @@ static bool read_nested(struct job_reading *reading, const struct job_key *key,
         if (!node && row->field->kind == JOB_FIELD_WORDS)
             // If the user lists no kinds of change for the trigger to watch, it fires on the default ones
             reading->trigger->changes = (uint32_t)row->field->max;
-        if (node && !read_row(reading, row, node) && !recover(reading))
+        if (node && !read_row(reading, row, node) && !recover(reading)) {
+            if (row->option.name)
+                reading->value.error->option = row->option.name;
             return false;
+        }
     }
     return count_errors(reading) == error_count;
 }
@@ -144,7 +147,7 @@ static const struct job_file_node *find_value(const struct job_file_node *map, c
 static bool read_key(struct job_reading *reading, const struct job_key *key, const struct job_file_node *map)
 {
     const struct job_file_node *node = find_value(map, key);
-    reading->value.error->key = key->name;
+    reading->value.error->option = key->option.name;
     if (!node && may_be_default(key))
         node = find_value(reading->context->defaults, key);
     if (!node)
@@ -194,7 +197,7 @@ static bool read_keys(struct job_reading *reading, const struct job_file_node *m
         if (key != zone && !lacks_trigger(reading, key, map) && !read_key(reading, key, map) &&
             !recover(reading))
             return false;
-    reading->value.error->key = NULL;
+    reading->value.error->option = NULL;
     return true;
 }
 
@@ -234,7 +237,7 @@ static bool check_trigger(struct job_reading *reading, size_t index)
     const struct job_key *key = job_keys;
     while (key->trigger != reading->triggers[index].kind)
         key++;
-    reading->value.error->key = key->name;
+    reading->value.error->option = key->option.name;
     return job_trigger_fail(reading, reading->trigger_places[index], &error);
 }
 
@@ -330,7 +333,7 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
                                   .job = job,
                                   .definition = &job->definition,
                                   .triggers = triggers};
-    ret_error->key = NULL; // the first errors concern no key
+    ret_error->option = NULL; // the first errors concern no key
     if (!job_value_is(&reading.value, map, JOB_FILE_MAP, "a map of keys"))
         return false;
     if (transient_is_job(job->definition.name))
