@@ -84,8 +84,15 @@ void job_change_judge_base(struct job_change_base *base, const struct control_ro
     const bool is_only =
         hash_is_zero(&base->definition->fallback) &&
         (rollout->ok_count || !(rollout->failed_count || definition_needs_rollouts(base->definition)));
+    // An edit that has left a service without nodes inherits the proof, but no worker could go back to it.
+    const struct definition *job = base->definition;
+    const bool is_nowhere = definition_is_service(job) && job->spread == DEFINITION_SPREAD_ALL &&
+                            job->nodes_since > job->release && !hash_is_zero(&job->fallback) &&
+                            rollout->state && !rollout->is_own_only && !rollout->total_count;
+    base->is_everywhere =
+        !rollout->is_own_only && rollout->ok_count && rollout->ok_count == rollout->total_count;
     base->is_rejected = rollout->state == CONTROL_ROLLOUT_REJECTED;
-    base->is_good = !is_doubted && !base->is_rejected &&
+    base->is_good = !is_doubted && !is_nowhere && !base->is_rejected &&
                     (rollout->is_proven || is_only || rollout->state == CONTROL_ROLLOUT_NONE);
     base->drops_fallback = is_doubted;
 }
@@ -115,7 +122,10 @@ static void set_release(struct definition *definition, const struct job_change_b
     const struct hash inherited = base->drops_fallback ? (struct hash){0} : before->fallback;
     // A node on which a service has failed still needs the version before it, also after `set --again`.
     const bool is_retry = is_service && hash_equal(&wanted, &present) && !hash_is_zero(&inherited);
-    definition->fallback = is_same || is_retry || !base->is_good ? inherited : base->id;
+    // A new selection may be a mistake, so the definition with the old one is kept.
+    const bool moves = is_service && definition->spread == DEFINITION_SPREAD_ALL &&
+                       definition->nodes_since != before->nodes_since && base->is_everywhere;
+    definition->fallback = ((is_same || is_retry) && !moves) || !base->is_good ? inherited : base->id;
     if (is_clean_break || !definition_may_fall_back(definition, before) ||
         !(is_service || definition->stages.kind || definition->rolls_back))
         definition->fallback = (struct hash){0};

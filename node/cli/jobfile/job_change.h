@@ -30,6 +30,7 @@ struct job_change_base {
     bool is_good;        // it is the fallback of a new release; otherwise its own fallback is
     bool drops_fallback; // its own fallback must not be signed again
     bool is_rejected;    // by its rollout
+    bool is_everywhere;  // it has passed on all its nodes, so none needs its fallback
     bool is_paused;
     bool repeats_release; // the edit is rolled out even if it does not change the process
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // filled by job_change_set_next()

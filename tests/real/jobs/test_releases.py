@@ -1,6 +1,7 @@
 # test_releases.py - what the command line signs, shows and waits for when a service or an --ensure job gets a new version.
 import getpass
 import pathlib
+import signal
 import socket
 import subprocess
 import sys
@@ -209,7 +210,31 @@ class Releases(fleet_case.FleetCase):
             self.assertIn("superseded", waiting.communicate()[1])
             self.assertEqual(waiting.returncode, FAILED)
 
+    def test_a_service_that_selects_no_node_is_no_fallback(self):
+        self.fleet.join("pi", self.hub, "--worker", "--label", "role=a")
+        self.fleet.join("other", self.hub, "--worker", "--label", "role=b")
+        self.hub.add("app", "--restart", "always", "--workers", "--where", "role=a", "--rolling", "1", "--shell", "sleep 600", "--wait")
+        self.hub.run("set", "app", "--where", "role=typo")
+        for role, summary in ("a", "v1 on 1"), ("b", "no known version on 1"):
+            self.hub.run("set", "app", "--where", f"role={role}", "--shell", "false", "--wait", status=FAILED)
+            self.expect(summary=summary, fallback_version=1)
+
+    def test_ctrl_c_says_that_the_rollout_goes_on(self):
+        self.hub.add("app", "--ensure", "--shell", "sleep 600")
+        with subprocess.Popen(self.hub.command("set", "app", "--env", "V=2", "--wait"), env=self.fleet.environment, text=True,
+                              stderr=subprocess.PIPE, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
+                              stdout=subprocess.PIPE) as waiting:
+            waiting.stdout.readline()
+            status = pathlib.Path(f"/proc/{waiting.pid}/status")
+            try:
+                fleet.wait_until(lambda: int(status.read_text().split("SigCgt:")[1].split()[0], 16) & 2, 30, "it handles SIGINT")
+            finally:
+                waiting.send_signal(signal.SIGINT)
+            self.assertIn("goes on", waiting.communicate()[1])
+
     def test_options(self):
+        for option in "--canary", "--max-failures":
+            self.assertIn(f"{option}: ", self.hub.run("add", "app", "--rolling", "1", option, "x", "--", "true", status=USAGE).stderr)
         for name in "ab":
             self.hub.add(name, "--shell", "true")
         self.hub.add("join", "--after", "a", "--after", "b", "--wait", "any", "--shell", "true")

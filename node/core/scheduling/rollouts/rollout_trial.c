@@ -329,6 +329,9 @@ uint64_t trial_review(struct schedule *schedule, struct job *job)
         next_ms = MIN_OF(next_ms, passes_ms);
     }
 
+    if (job->spec.is_service && !job->run_count && rollout->is_informed &&
+        !rollout_choose(schedule->jobs, job))
+        note_version(schedule, job, &(struct rollout_version){0});
     if (schedule->self->drained && !job->run_count && rollout->own.phase == ROLLOUT_TRIAL)
         move(schedule, job, ROLLOUT_HOLDING, REASON_CONST(DRAINED));
     if (!rollout_is_staged(job))
