@@ -45,6 +45,7 @@ static int verify_reply(const struct client *client, const struct trust *trust,
             return COMMAND_FAILED;
     } else if (!transient_is_job(job->name)) {
         seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name), job->stamp);
+        gate_meet_patterns(trust, &ret_view->signed_);
     }
     ret_view->row = row;
     return COMMAND_DONE;

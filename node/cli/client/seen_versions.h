@@ -33,8 +33,6 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_OWN_VERSION = 16,
     SEEN_OWN_STAMP = 17,
     SEEN_PATTERN = 18, // by signer, job and a `collect` pattern that the user has chosen; the mark is 1
-    SEEN_EXPORTED_PATTERN =
-        19, // by a pattern that `export` has written although the user had not chosen it; likewise
 };
 
 struct seen_versions;

@@ -462,7 +462,7 @@ static int check_adopted_files(const struct signer *signer, const struct definit
 }
 
 // A `collect` pattern is the user's if it is on the command line, or else if it can be neither from another
-// key's `origin` nor from an export.
+// key's `origin` nor from an earlier record.
 static void remember_patterns(const struct signer *signer, const struct definition *job,
                               const struct gate_origin *origin)
 {
@@ -473,7 +473,7 @@ static void remember_patterns(const struct signer *signer, const struct definiti
                    *pattern = job->files.collect[i];
         if (typed)
             gate_remember_pattern(signer->trust, &signer->operator_->id, job, typed);
-        if (is_own && !seen_get(signer->trust->seen, seen_key(SEEN_EXPORTED_PATTERN, "", pattern)))
+        if (is_own && !gate_has_met_pattern(signer->trust, job, pattern))
             gate_remember_pattern(signer->trust, &signer->operator_->id, job, pattern);
     }
 }

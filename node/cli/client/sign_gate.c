@@ -44,6 +44,19 @@ void gate_remember_pattern(const struct trust *trust, const struct node_id *sign
             seen_raise(trust->seen, key_of_pattern(signer, job, pattern), 1);
 }
 
+void gate_meet_patterns(const struct trust *trust, const struct trust_definition *version)
+{
+    const struct definition *job = &version->definition;
+    for (size_t i = 0; i < job->files.collect_count; i++)
+        if (!seen_get(trust->seen, key_of_pattern(&version->signer_id, job, job->files.collect[i])))
+            seen_raise(trust->seen, key_of_pattern(&(struct node_id){0}, job, job->files.collect[i]), 1);
+}
+
+bool gate_has_met_pattern(const struct trust *trust, const struct definition *job, const char *pattern)
+{
+    return seen_get(trust->seen, key_of_pattern(&(struct node_id){0}, job, pattern)) != 0;
+}
+
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version)
 {
     const struct definition *job = &version->definition;

@@ -41,6 +41,10 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
 // Returns the origin for a definition that the agent presents as the current version of its job.
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version);
 
+// Notes the patterns of a verified record that the user has not chosen. They may reach a job file, as by
+// `export` or `edit`, and are not the user's there either.
+void gate_meet_patterns(const struct trust *trust, const struct trust_definition *version);
+bool gate_has_met_pattern(const struct trust *trust, const struct definition *job, const char *pattern);
 // Remembers in the key directory that the user has chosen `pattern`, if it is one that `job` collects.
 void gate_remember_pattern(const struct trust *trust, const struct node_id *signer,
                            const struct definition *job, const char *pattern);

@@ -43,12 +43,18 @@ class FileTrust(fleet_case.FleetCase):
     def test_signing_again_makes_no_pattern_the_users(self):
         self.sh(f"katydid add j $U --operator {self.a.operator('bob')} --directory $PWD/src --collect d -- true; katydid run j --wait")
         for edit in ("set j --note one", "set j --note two", "export j | sed 's/note: two/note: three/' >j.yaml; katydid apply j.yaml",
-                     "set j --collect d/kept; mkdir own; katydid fetch j own; katydid revert j", "export j >j.yaml; katydid rm j; katydid apply j.yaml; katydid run j --wait"):
+                     "set j --collect d/kept; mkdir own; katydid fetch j own; katydid revert j"):
             self.sh(f"katydid {edit}")
             self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
         self.sh("test ! -e d; katydid fetch j . --expect d; katydid set j --note four; katydid fetch j .")
         self.sh("katydid add k $U --directory $PWD/src --collect d -- true; katydid run k --wait; katydid fetch k .; "
                 "katydid export k | sed -E 's,\\bd(]?)$,d/kept\\1,' | tee k.yaml | grep d/kept; katydid apply k.yaml; katydid fetch k .")
+
+    def test_a_pattern_that_was_read_is_not_the_users_in_a_file(self):
+        bob = f"--operator {self.a.operator('bob')} --keys $PWD/bob"
+        self.sh(f"mkdir -m 700 bob; katydid add j $U {bob} --directory $PWD/src --collect d -- true; katydid export j {bob} >j.yaml")
+        self.sh(f"katydid show j; katydid rm j {bob}; katydid apply j.yaml; katydid run j --wait")
+        self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
 
     def test_a_node_chooses_no_variable_in_the_users_folder(self):
         self.sh("touch src/a; katydid add j $U --directory $PWD/src --collect '$KATYDID_NODE' -- true; katydid run j --wait; mkdir own")

@@ -6,7 +6,6 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/job_selection.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/rollout_view.h"
@@ -252,10 +251,6 @@ static int add_job(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
-    for (size_t i = 0;
-         origin.patterns == GATE_PATTERNS_UNKNOWN && i < view->signed_.definition.files.collect_count; i++)
-        seen_raise(exporting->session->trust.seen,
-                   seen_key(SEEN_EXPORTED_PATTERN, "", view->signed_.definition.files.collect[i]), 1);
     if (gate_warn(&origin))
         buffer_add_format(exporting->yaml,
                           "  # warning: check the next job before you apply it: it is outdated, or %s may no "
