@@ -182,8 +182,7 @@ class OneNode(GrantCase):
         self.hold(self.grant("bob", "--resource", "gpu=1"), "sit", "--demand", "gpu=1")
         self.assertEqual(self.hold(self.one.run, "big", "--demand", "gpu=3")["state"], "waiting")
         self.assertEqual(self.hold(self.one.run, "small", "--demand", "gpu=1")["state"], "running")
-        self.assertEqual(self.hold(self.grant("carl", "--slots", "1"), "team", "--demand", "gpu=1")["state"], "running")
-        for job in ("team", "small", "sit", "big"):
+        for job in ("small", "sit", "big"):
             self.release(job)
 
     def test_key_that_holds_a_resource_is_named(self):

@@ -31,21 +31,6 @@ bool queue_may_reserve(struct queue *queue, const struct queue_lane *lane)
                            lane->quota_used.of[QUEUE_SLOTS] + wanted.of[QUEUE_SLOTS] <= lane->quota.slots);
 }
 
-bool queue_awaits_limited_run(const struct queue *queue, const struct queue_entry *entry)
-{
-    struct queue_amounts needed = entry->lane->demand;
-    for (size_t i = 0; i < queue->running_count; i++) {
-        const struct queue_entry *run = queue->running[i];
-        if (!run->lane->quota.is_limited || run->key.serial > entry->key.serial)
-            continue;
-        for (int kind = 0; kind < entry->lane->kind_end; kind++)
-            if (entry->lane->demand.of[kind] &&
-                (needed.of[kind] += run->lane->demand.of[kind]) > queue->capacity.of[kind])
-                return true;
-    }
-    return false;
-}
-
 const struct node_id *queue_find_holder(const struct queue *queue, const struct queue_lane *lane,
                                         const char **ret_resource)
 {

@@ -20,9 +20,6 @@ bool queue_may_reserve(struct queue *queue, const struct queue_lane *lane);
 // Returns another key with limits that holds a resource which the lane lacks, without a limit on it, or NULL.
 const struct node_id *queue_find_holder(const struct queue *queue, const struct queue_lane *lane,
                                         const char **ret_resource);
-// Returns true if the entry cannot start before an older run of a key with limits ends. No later run can
-// prolong that.
-bool queue_awaits_limited_run(const struct queue *queue, const struct queue_entry *entry);
 // Returns an equal part of the limited slots for each key with limits that has entries, or 0 without a second
 // one.
 int64_t queue_equal_share(const struct queue *queue);

@@ -614,8 +614,6 @@ static struct queue_entry *find_backfill(const struct queue *queue)
         const bool reserves = !may_one_pass && fits(&attainable, entry, BOTH);
         reserve(&free, entry, SHARED, has_held && reserves);
         reserve(&free, entry, HELD, is_new && reserves);
-        if (queue_awaits_limited_run(queue, entry))
-            continue;
         reserve(&for_limited, entry, SHARED, has_held);
         reserve(&for_limited, entry, HELD, is_new);
     }
