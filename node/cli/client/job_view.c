@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "node/cli/client/sign.h"
-#include "node/cli/client/sign_gate.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "proto/record/incarnation.h"
@@ -45,7 +44,6 @@ static int verify_reply(const struct client *client, const struct trust *trust,
             return COMMAND_FAILED;
     } else if (!transient_is_job(job->name)) {
         seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name), job->stamp);
-        gate_meet_patterns(trust, &ret_view->signed_);
     }
     ret_view->row = row;
     return COMMAND_DONE;

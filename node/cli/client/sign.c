@@ -461,23 +461,6 @@ static int check_adopted_files(const struct signer *signer, const struct definit
                          name_short_job(job));
 }
 
-// A `collect` pattern is the user's if it is on the command line, or else if it can be neither from another
-// key's `origin` nor from an earlier record.
-static void remember_patterns(const struct signer *signer, const struct definition *job,
-                              const struct gate_origin *origin)
-{
-    const bool is_own = origin->patterns == GATE_PATTERNS_NONE ||
-                        (origin->patterns == GATE_PATTERNS_TYPED && !gate_is_adopted(signer, origin));
-    for (size_t i = 0; i < job->files.collect_count && !is_dry_run(signer); i++) {
-        const char *typed = command_line_find_nth(signer->line, "collect", i),
-                   *pattern = job->files.collect[i];
-        if (typed)
-            gate_remember_pattern(signer->trust, &signer->operator_->id, job, typed);
-        if (is_own && !gate_has_met_pattern(signer->trust, job, pattern))
-            gate_remember_pattern(signer->trust, &signer->operator_->id, job, pattern);
-    }
-}
-
 static int draft_definition(const struct signer *signer, struct definition *definition,
                             const struct gate_origin *origin, struct buffer *out)
 {
@@ -489,7 +472,10 @@ static int draft_definition(const struct signer *signer, struct definition *defi
         RETURN_IF_ERROR(check_adopted_files(signer, definition, origin));
     }
     RETURN_IF_ERROR(gate_pass_job(signer, origin, definition));
-    remember_patterns(signer, definition, origin);
+    const char *typed;
+    for (size_t i = 0; !is_dry_run(signer) && (typed = command_line_find_nth(signer->line, "collect", i));
+         i++)
+        gate_remember_pattern(signer->trust, &signer->operator_->id, definition, typed);
     if (!transient_is_job(definition->name))
         definition->version =
             outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),

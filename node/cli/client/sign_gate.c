@@ -44,17 +44,10 @@ void gate_remember_pattern(const struct trust *trust, const struct node_id *sign
             seen_raise(trust->seen, key_of_pattern(signer, job, pattern), 1);
 }
 
-void gate_meet_patterns(const struct trust *trust, const struct trust_definition *version)
+bool gate_knows_pattern(const struct trust *trust, const struct trust_definition *version,
+                        const char *pattern)
 {
-    const struct definition *job = &version->definition;
-    for (size_t i = 0; i < job->files.collect_count; i++)
-        if (!seen_get(trust->seen, key_of_pattern(&version->signer_id, job, job->files.collect[i])))
-            seen_raise(trust->seen, key_of_pattern(&(struct node_id){0}, job, job->files.collect[i]), 1);
-}
-
-bool gate_has_met_pattern(const struct trust *trust, const struct definition *job, const char *pattern)
-{
-    return seen_get(trust->seen, key_of_pattern(&(struct node_id){0}, job, pattern)) != 0;
+    return seen_get(trust->seen, key_of_pattern(&version->signer_id, &version->definition, pattern)) != 0;
 }
 
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version)
@@ -66,10 +59,6 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
     snprintf(origin.subject, sizeof origin.subject, "version %llu of %s", (unsigned long long)job->version,
              name_short_job(name));
     origin.attached = job->files.attached;
-    for (size_t i = 0; i < job->files.collect_count && origin.patterns != GATE_PATTERNS_UNKNOWN; i++)
-        origin.patterns = seen_get(trust->seen, key_of_pattern(&origin.key, job, job->files.collect[i]))
-                              ? GATE_PATTERNS_TYPED
-                              : GATE_PATTERNS_UNKNOWN;
     origin.is_outdated =
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name)) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, job->namespace_name, job->name));

@@ -13,23 +13,16 @@ struct signer;
 
 enum { GATE_DIGIT_COUNT_MIN = 16 }; // hex digits of an id that name a record
 
-enum gate_patterns { // who has chosen what a job collects
-    GATE_PATTERNS_NONE,
-    GATE_PATTERNS_TYPED,   // the user, for the key that has signed the job
-    GATE_PATTERNS_UNKNOWN, // a signature does not say, because edits copy the patterns
-};
-
 struct gate_origin {                  // the verified record that the content was taken from
     char subject[NAME_JOB_SIZE + 48]; // for messages, like "version 3 of backup"
     const char *author;               // borrowed from the authority log
     struct node_id key;               // the author's; zero for GATE_TYPED
     struct record_id id;
     struct content_ref attached; // of a job; zero if the command reads those files anyway
-    enum gate_patterns patterns;
-    bool is_denied;   // the author's key is revoked, unknown, expired or narrowed
-    bool is_outdated; // the user has seen a later record (seen_versions.h)
-    bool is_unproven; // only the agent says that this is the record that the user asked for
-    bool is_named;    // an argument of the command is the record's id, so doubts are only printed
+    bool is_denied;              // the author's key is revoked, unknown, expired or narrowed
+    bool is_outdated;            // the user has seen a later record (seen_versions.h)
+    bool is_unproven;            // only the agent says that this is the record that the user asked for
+    bool is_named;               // an argument of the command is the record's id, so doubts are only printed
 };
 
 // The origin of content that the user has typed, or supplied in a file.
@@ -41,10 +34,10 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
 // Returns the origin for a definition that the agent presents as the current version of its job.
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version);
 
-// Notes the patterns of a verified record that the user has not chosen. They may reach a job file, as by
-// `export` or `edit`, and are not the user's there either.
-void gate_meet_patterns(const struct trust *trust, const struct trust_definition *version);
-bool gate_has_met_pattern(const struct trust *trust, const struct definition *job, const char *pattern);
+// Returns true if the user has typed this `collect` pattern for the job and its signer. Neither a signature
+// nor a job file shows who chose it, because edits and exports copy patterns.
+bool gate_knows_pattern(const struct trust *trust, const struct trust_definition *version,
+                        const char *pattern);
 // Remembers in the key directory that the user has chosen `pattern`, if it is one that `job` collects.
 void gate_remember_pattern(const struct trust *trust, const struct node_id *signer,
                            const struct definition *job, const char *pattern);

@@ -48,12 +48,14 @@ class FileTrust(fleet_case.FleetCase):
             self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
         self.sh("test ! -e d; katydid fetch j . --expect d; katydid set j --note four; katydid fetch j .")
         self.sh("katydid add k $U --directory $PWD/src --collect d -- true; katydid run k --wait; katydid fetch k .; "
-                "katydid export k | sed -E 's,\\bd(]?)$,d/kept\\1,' | tee k.yaml | grep d/kept; katydid apply k.yaml; katydid fetch k .")
+                "katydid export k | sed -E 's,\\bd(]?)$,d/kept\\1,' | tee k.yaml | grep d/kept; katydid apply k.yaml")
+        self.assertIn("d/kept", self.sh("katydid fetch k .", 1))
+        self.sh("katydid fetch k . --expect d/kept; katydid apply k.yaml; katydid fetch k .")
 
-    def test_a_pattern_that_was_read_is_not_the_users_in_a_file(self):
+    def test_a_pattern_in_a_file_is_not_the_users(self):
         bob = f"--operator {self.a.operator('bob')} --keys $PWD/bob"
         self.sh(f"mkdir -m 700 bob; katydid add j $U {bob} --directory $PWD/src --collect d -- true; katydid export j {bob} >j.yaml")
-        self.sh(f"katydid show j; katydid rm j {bob}; katydid apply j.yaml; katydid run j --wait")
+        self.sh(f"katydid rm j {bob}; katydid apply j.yaml; katydid run j --wait")
         self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
 
     def test_a_node_chooses_no_variable_in_the_users_folder(self):

@@ -83,20 +83,21 @@ static bool is_users_key(const struct fetching *fetching, const struct node_id *
 }
 
 // Patterns that the user may not have meant write only into a folder that `fetch` has created for their job.
-static int check_folder(const struct fetching *fetching, const char *pattern)
+static int check_folder(const struct fetching *fetching, const char *pattern, const char *resolved)
 {
     const struct session *session = fetching->session;
     struct gate_origin origin = gate_origin_of_job(&session->trust, &session->view.signed_);
     origin.is_unproven = fetching->is_run_id;
     if (!fetching->is_users_folder || seen_get(session->trust.seen, key_of_folder(fetching)))
         return COMMAND_DONE;
-    if (expected_has_variable(pattern)) {
+    if (expected_has_variable(resolved)) {
         print_notice("a node could choose any name for the variable in %s", pattern);
     } else if (!gate_warn(&origin)) {
-        if (origin.patterns != GATE_PATTERNS_UNKNOWN && is_users_key(fetching, &origin.key))
+        if (gate_knows_pattern(&session->trust, &session->view.signed_, pattern) &&
+            is_users_key(fetching, &origin.key))
             return COMMAND_DONE;
-        print_notice("%s, by %s, collects files that you have not named on this machine", origin.subject,
-                     origin.author);
+        print_notice("%s, by %s, collects %s, which you have not typed on this machine", origin.subject,
+                     origin.author, pattern);
     }
     return print_failure("%s exists; name a new folder, or the files with --expect GLOB",
                          fetching->destination.path);
@@ -124,7 +125,7 @@ static int expect_files(struct fetching *fetching, const char *job)
                             name_short_job(job));
     for (size_t i = 0; !typed_count && i < files->collect_count; i++) {
         const char *pattern = insert(files->collect[i], ENVIRONMENT_PREFIX "JOB", job, fetching->arena);
-        RETURN_IF_ERROR(check_folder(fetching, pattern));
+        RETURN_IF_ERROR(check_folder(fetching, files->collect[i], pattern));
         expected_add(expected, pattern, fetching->arena);
     }
     fetching->destination.key = definition_seals_files(definition) ? &fetching->key : NULL;
