@@ -164,7 +164,7 @@ class CommandLine(fleet_case.FleetCase):
                               (("--not-before", "nonsense"), "--not-before: `nonsense`: "),
                               (("--zone", "local"), "`--zone local` needs `--spread all` or `--node`"),
                               (("--expires", "5m"), "--expires: this limit requires `--at`"),
-                              (("--catch-up-spread", "soon"), "--catch-up: `soon`"),
+                              (("--catch-up-spread", "soon"), "--catch-up-spread: `soon`"),
                               (("--blackout", "0 8 * * for 1h"), "--blackout: column 8: too few fields"),
                               (("--stdin", "event"), "`--stdin event` requires an event trigger")):
             output = self.one.run("add", "x", "--every", "5m", *options, *fleet.USER, "--", "true", status=fleet.USAGE).stderr
