@@ -21,8 +21,8 @@
 #define FILE_NAME   "versions"
 #define SERIAL_FLAG (1ULL << 63) // in a stored mark: it is no stamp, so it cannot be in the future
 
-// An entry is a key and a mark, each a 64-bit number. The file is sorted by key.
-enum { NUMBER_SIZE = 8, ENTRY_SIZE = 2 * NUMBER_SIZE };
+// An entry is a key and a 64-bit mark. The file is sorted by key.
+enum { NUMBER_SIZE = 8, ENTRY_SIZE = HASH_SIZE + NUMBER_SIZE };
 
 struct seen_versions {
     char *directory, *path;
@@ -31,8 +31,7 @@ struct seen_versions {
 
 static int compare_keys(const void *a, const void *b)
 {
-    const uint64_t left = bytes_load(a, NUMBER_SIZE), right = bytes_load(b, NUMBER_SIZE);
-    return (left > right) - (left < right);
+    return memcmp(a, b, HASH_SIZE);
 }
 
 static bool is_future(uint64_t mark)
@@ -43,7 +42,7 @@ static bool is_future(uint64_t mark)
 // A stored mark is in the future if this machine's clock was wrong when it was raised.
 static uint64_t mark_of(const uint8_t *entry)
 {
-    const uint64_t mark = bytes_load(entry + NUMBER_SIZE, NUMBER_SIZE);
+    const uint64_t mark = bytes_load(entry + HASH_SIZE, NUMBER_SIZE);
     if (mark & SERIAL_FLAG)
         return mark & ~SERIAL_FLAG;
     return is_future(mark) ? 0 : mark;
@@ -124,54 +123,51 @@ void seen_close(struct seen_versions *seen)
     free(seen);
 }
 
-// Two names with the same key share a mark, which can only cause a needless question.
-uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name)
+// The whole hash is kept, because other keys choose names, and some marks spare a question.
+struct hash seen_key(enum seen_kind kind, const char *namespace_name, const char *name)
 {
     struct hasher hasher;
     hasher_start(&hasher, "katydid-seen-1");
     hasher_add_u64(&hasher, kind);
     hasher_add_text(&hasher, namespace_name);
     hasher_add_text(&hasher, name);
-    const struct hash hash = hasher_finish(&hasher);
-    return bytes_load(hash.b, NUMBER_SIZE);
+    return hasher_finish(&hasher);
 }
 
-uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id)
+struct hash seen_key_of_id(enum seen_kind kind, const struct node_id *id)
 {
     return seen_key(kind, "", print_hex(id, sizeof *id).text);
 }
 
-uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer)
+struct hash seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer)
 {
     return seen_key(kind, print_hex(signer, sizeof *signer).text, print_hex(node, sizeof *node).text);
 }
 
-uint64_t seen_get(const struct seen_versions *seen, uint64_t key)
+uint64_t seen_get(const struct seen_versions *seen, struct hash key)
 {
-    uint8_t wanted[NUMBER_SIZE];
     if (!seen->loaded.size)
         return 0;
-    bytes_store(key, wanted, sizeof wanted);
     const uint8_t *entry =
-        bsearch(wanted, seen->loaded.data, seen->loaded.size / ENTRY_SIZE, ENTRY_SIZE, compare_keys);
+        bsearch(&key, seen->loaded.data, seen->loaded.size / ENTRY_SIZE, ENTRY_SIZE, compare_keys);
     return entry ? mark_of(entry) : 0;
 }
 
-static void raise_mark(struct seen_versions *seen, uint64_t key, uint64_t mark, uint64_t flag)
+static void raise_mark(struct seen_versions *seen, struct hash key, uint64_t mark, uint64_t flag)
 {
     if (mark <= seen_get(seen, key))
         return;
-    buffer_add_u64(&seen->raised, key);
+    buffer_add(&seen->raised, &key, sizeof key);
     buffer_add_u64(&seen->raised, mark | flag);
 }
 
-void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark)
+void seen_raise(struct seen_versions *seen, struct hash key, uint64_t mark)
 {
     if (!is_future(mark))
         raise_mark(seen, key, mark, 0);
 }
 
-void seen_raise_number(struct seen_versions *seen, uint64_t key, uint64_t mark)
+void seen_raise_number(struct seen_versions *seen, struct hash key, uint64_t mark)
 {
     raise_mark(seen, key, mark, SERIAL_FLAG);
 }
@@ -204,12 +200,12 @@ static int kind_of(const struct table_record_fields *fields)
     }
 }
 
-uint64_t seen_key_of_successor(const struct hash *entry)
+struct hash seen_key_of_successor(const struct hash *entry)
 {
     return seen_key(SEEN_SUCCESSOR, "", print_hex(entry, HASH_SIZE).text);
 }
 
-uint64_t seen_key_of_own_entry(struct bytes record)
+struct hash seen_key_of_own_entry(struct bytes record)
 {
     struct hash hash;
     crypto_generichash(hash.b, HASH_SIZE, record.data, record.size, NULL, 0);
@@ -230,7 +226,8 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
         seen_add_node(seen, &id, &envelope.signer, node.serial, node.is_expelled);
     } else if (envelope.kind == ENVELOPE_AUTHORITY &&
                !authority_entry_decode(envelope.body, &arena, &entry)) {
-        const uint64_t own = seen_key_of_own_entry(record), parent = seen_key_of_successor(&entry.previous);
+        const struct hash own = seen_key_of_own_entry(record),
+                          parent = seen_key_of_successor(&entry.previous);
         if (!seen_get(seen, own))
             seen_raise(seen, parent, seen_get(seen, parent) + 1);
         seen_raise(seen, own, 1);

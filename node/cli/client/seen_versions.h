@@ -1,7 +1,7 @@
 // seen_versions.h - rollback protection for the command line: the newest records that this user has seen.
 //
 // Every old record still has a valid signature, so a dishonest agent or ssh host could present one as
-// current. The file `versions` in the key directory therefore holds a high-water mark for each name, in 16
+// current. The file `versions` in the key directory therefore holds a high-water mark for each name, in 40
 // bytes. Jobs and secrets are compared by stamp, not by version number: the user's next change then always
 // reaches the mark, even if the record that set it was lost or became void.
 #ifndef NODE_CLI_CLIENT_SEEN_VERSIONS_H
@@ -45,18 +45,18 @@ void seen_save(struct seen_versions *seen);
 void seen_close(struct seen_versions *seen);
 
 // These return the key of a mark.
-uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
-uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id);
-uint64_t seen_key_of_successor(const struct hash *entry);
-uint64_t seen_key_of_own_entry(struct bytes record);
-uint64_t seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer);
+struct hash seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
+struct hash seen_key_of_id(enum seen_kind kind, const struct node_id *id);
+struct hash seen_key_of_successor(const struct hash *entry);
+struct hash seen_key_of_own_entry(struct bytes record);
+struct hash seen_key_of_node(enum seen_kind kind, const struct node_id *node, const struct node_id *signer);
 
 // Returns the mark as it was at seen_open(), or 0 if there is none.
-uint64_t seen_get(const struct seen_versions *seen, uint64_t key);
+uint64_t seen_get(const struct seen_versions *seen, struct hash key);
 // Raises a mark. Ignores a stamp from the future, which no later change could reach.
-void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark);
+void seen_raise(struct seen_versions *seen, struct hash key, uint64_t mark);
 // The same for a mark that is no stamp, and at most INT64_MAX.
-void seen_raise_number(struct seen_versions *seen, uint64_t key, uint64_t mark);
+void seen_raise_number(struct seen_versions *seen, struct hash key, uint64_t mark);
 // Raises the marks for a verified node record. `serial` is at most INT64_MAX.
 void seen_add_node(struct seen_versions *seen, const struct node_id *node, const struct node_id *signer,
                    uint64_t serial, bool is_expelled);

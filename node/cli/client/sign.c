@@ -255,15 +255,15 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
     return require_labels(job, &scope->labels, arena, &definition->where);
 }
 
-static uint64_t key_of_waiver(uint64_t key)
+static struct hash key_of_waiver(struct hash key)
 {
-    return seen_key(SEEN_WAIVED, "", print_format("%llu", (unsigned long long)key).text);
+    return seen_key(SEEN_WAIVED, "", print_hex(&key, sizeof key).text);
 }
 
-static uint64_t key_in_incarnation(enum seen_kind kind, uint64_t key, uint64_t incarnation)
+static struct hash key_in_incarnation(enum seen_kind kind, struct hash key, uint64_t incarnation)
 {
-    return seen_key(kind, "",
-                    print_format("%llu %llu", (unsigned long long)key, (unsigned long long)incarnation).text);
+    return seen_key(kind, print_hex(&key, sizeof key).text,
+                    print_format("%llu", (unsigned long long)incarnation).text);
 }
 
 static bool is_dry_run(const struct signer *signer)
@@ -274,13 +274,13 @@ static bool is_dry_run(const struct signer *signer)
 bool sign_has_later_add(const struct signer *signer, const struct definition *present)
 {
     const struct seen_versions *seen = signer->trust->seen;
-    const uint64_t key = seen_key(SEEN_OWN_JOB, present->namespace_name, present->name);
+    const struct hash key = seen_key(SEEN_OWN_JOB, present->namespace_name, present->name);
     return seen_get(seen, key) > MAX_OF(present->incarnation + 1, seen_get(seen, key_of_waiver(key)));
 }
 
 bool sign_has_higher_version(const struct signer *signer, const struct definition *present)
 {
-    const uint64_t key = seen_key(SEEN_OWN_JOB, present->namespace_name, present->name);
+    const struct hash key = seen_key(SEEN_OWN_JOB, present->namespace_name, present->name);
     return sign_has_later_add(signer, present) ||
            seen_get(signer->trust->seen, key_in_incarnation(SEEN_OWN_VERSION, key, present->incarnation)) >
                present->version;
@@ -288,12 +288,12 @@ bool sign_has_higher_version(const struct signer *signer, const struct definitio
 
 // Returns and remembers the lowest version from `version` on that outranks all that the user has signed. A
 // later stamp wins a tie. The agent refuses a tie with its own version, so it still detects concurrent edits.
-static uint64_t outrank_own(const struct signer *signer, uint64_t key, uint64_t incarnation, uint64_t version,
-                            uint64_t stamp)
+static uint64_t outrank_own(const struct signer *signer, struct hash key, uint64_t incarnation,
+                            uint64_t version, uint64_t stamp)
 {
     struct seen_versions *seen = signer->trust->seen;
-    const uint64_t of_version = key_in_incarnation(SEEN_OWN_VERSION, key, incarnation),
-                   of_stamp = key_in_incarnation(SEEN_OWN_STAMP, key, incarnation);
+    const struct hash of_version = key_in_incarnation(SEEN_OWN_VERSION, key, incarnation),
+                      of_stamp = key_in_incarnation(SEEN_OWN_STAMP, key, incarnation);
     const uint64_t needed = seen_get(seen, of_version) + (stamp <= seen_get(seen, of_stamp));
     version = MAX_OF(version, MIN_OF(needed, (uint64_t)INT64_MAX - 1));
     if (!is_dry_run(signer)) {
@@ -305,13 +305,12 @@ static uint64_t outrank_own(const struct signer *signer, uint64_t key, uint64_t 
 
 // Refuses a version that a later incarnation, which the user has signed, would replace if a host submitted
 // it. Never asks, because `key revoke --adopt` must not wait.
-static int check_withheld(const struct signer *signer, uint64_t key, const char *name, const char *remover)
+static int check_withheld(const struct signer *signer, struct hash key, const char *name, const char *remover)
 {
     struct seen_versions *seen = signer->trust->seen;
     const uint64_t own = seen_get(seen, key);
-    const uint64_t waiver = key_of_waiver(key);
-    struct gate_origin origin = {0};
-    bytes_store(key + own, origin.id.hash.b, sizeof key);
+    const struct hash waiver = key_of_waiver(key);
+    struct gate_origin origin = {.id.hash = key_in_incarnation(SEEN_WAIVED, key, own)};
     print_notice(
         "warning: you have removed and added %s, but the agent lacks those records, which would outrank "
         "this change; `katydid %s %s` outranks them",
@@ -322,7 +321,7 @@ static int check_withheld(const struct signer *signer, uint64_t key, const char 
         return print_failure(
             "%s was not signed; use another node, or remove it first. If those records are lost, as "
             "after a restore, pass --accept %s once to `set`, `apply` or `secret set`",
-            name, print_hex(&origin.id, sizeof key).text);
+            name, print_hex(&origin.id, GATE_DIGIT_COUNT_MIN / 2).text);
     seen_raise(seen, waiver, own);
     return COMMAND_DONE;
 }
@@ -331,7 +330,8 @@ static int check_withheld(const struct signer *signer, uint64_t key, const char 
 static int pass_incarnation(const struct signer *signer, enum seen_kind kind, const char *namespace_name,
                             const char *name, uint64_t *incarnation)
 {
-    const uint64_t key = seen_key(kind, namespace_name, name), own = seen_get(signer->trust->seen, key);
+    const struct hash key = seen_key(kind, namespace_name, name);
+    const uint64_t own = seen_get(signer->trust->seen, key);
     char full[NAME_JOB_SIZE];
     name_join_job(namespace_name, name, full);
     if (table_record_is_crafted(*incarnation, clock_wall_ms()))

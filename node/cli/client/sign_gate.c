@@ -26,8 +26,8 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
                                 .is_denied = permission != PERMISSION_GRANTED || was_revoked};
 }
 
-static uint64_t key_of_pattern(const struct node_id *signer, const struct definition *job,
-                               const char *pattern)
+static struct hash key_of_pattern(const struct node_id *signer, const struct definition *job,
+                                  const char *pattern)
 {
     char name[NAME_JOB_SIZE]; // the chunks of a batch count as one
     transient_strip(job->name, name);

@@ -63,7 +63,7 @@ bool nodes_verify(const struct directory *directory, const struct fleet_id *flee
     return node && !node->is_purged && envelope_verify(ret_envelope, fleet, &node->key, ret_id) == 0;
 }
 
-static uint64_t holder_key(const struct directory_node *node)
+static struct hash holder_key(const struct directory_node *node)
 {
     return seen_key(SEEN_HOLDER, print_hex(&node->id, sizeof node->id).text, node->name);
 }
@@ -71,7 +71,8 @@ static uint64_t holder_key(const struct directory_node *node)
 static void remember_holder(const struct session *session, const struct directory_node *node)
 {
     struct seen_versions *seen = session->trust.seen;
-    const uint64_t name_key = seen_key(SEEN_HOLDER, "", node->name), count = seen_get(seen, name_key);
+    const struct hash name_key = seen_key(SEEN_HOLDER, "", node->name);
+    const uint64_t count = seen_get(seen, name_key);
     if (node->is_revoked || node->has_lost_name || (count && seen_get(seen, holder_key(node)) == count))
         return;
     seen_raise(seen, name_key, count + 1);

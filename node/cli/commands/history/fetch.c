@@ -64,7 +64,7 @@ static const char *insert(const char *pattern, const char *variable, const char 
     return arena_text(arena, buffer_view(&text));
 }
 
-static uint64_t key_of_folder(const struct fetching *fetching)
+static struct hash key_of_folder(const struct fetching *fetching)
 {
     AUTO_FREE char *path = realpath(fetching->destination.path, NULL);
     char job[NAME_JOB_SIZE]; // the chunks of a batch count as one

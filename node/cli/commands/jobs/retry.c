@@ -98,7 +98,7 @@ static bool was_due_since(const struct definition *job, int64_t since_ms)
     return was_due;
 }
 
-void retry_doubt_overrides(const struct repeat *repeat, uint64_t first_job, uint64_t stamp,
+void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, uint64_t stamp,
                            struct gate_origin *origin)
 {
     const struct session *session = &repeat->session;

@@ -42,7 +42,7 @@ int retry_request(const struct command_line *line, struct repeat *repeat, const 
 // job with the SEEN_MANUAL_RUN key `first_job`. They are as powerful as a command, and the agent chooses the
 // run. So only the user's own last manual run passes, through the local agent, and while no later run is
 // likely.
-void retry_doubt_overrides(const struct repeat *repeat, uint64_t first_job, uint64_t stamp,
+void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, uint64_t stamp,
                            struct gate_origin *origin);
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
