@@ -200,10 +200,10 @@ void root_keys_apply(struct authority_log *log, struct authority_log_entry *chec
     drop_surplus(log);
 }
 
-void root_keys_send_all(const struct authority_log *log, void (*send)(void *context, struct bytes entry),
-                        void *context)
+static void send_from(const struct authority_log *log, size_t first,
+                      void (*send)(void *context, struct bytes entry), void *context)
 {
-    for (size_t first = 0, end = 0; first < log->entry_count; first = end) {
+    for (size_t end = first; first < log->entry_count; first = end) {
         const struct authority_log_entry *last;
         do
             last = log->entries[end++];
@@ -215,6 +215,16 @@ void root_keys_send_all(const struct authority_log *log, void (*send)(void *cont
             if (!log->entries[i]->is_void)
                 send(context, buffer_view(&log->entries[i]->envelope));
     }
+}
+
+enum { NEWEST_COUNT = 16 };
+
+void root_keys_send_all(const struct authority_log *log, void (*send)(void *context, struct bytes entry),
+                        void *context)
+{
+    if (log->entry_count > NEWEST_COUNT)
+        send_from(log, log->entry_count - NEWEST_COUNT, send, context);
+    send_from(log, 0, send, context);
 }
 
 // --- void entries that nobody has reviewed ---

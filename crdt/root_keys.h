@@ -29,7 +29,8 @@ bool root_keys_is_unreviewed(const struct authority_log *log, const struct autho
 
 // Calls `send` for the entries that are not void, parents first. Each checkpoint and its ancestors in the
 // term before it also come ahead of that term, newest first, so that a node whose log a thief has filled
-// knows which entries to admit.
+// knows which entries to admit. The newest 16 entries also precede all others: a node seldom lacks more, and
+// a slow link may not last for a long log.
 void root_keys_send_all(const struct authority_log *log, void (*send)(void *context, struct bytes entry),
                         void *context);
 

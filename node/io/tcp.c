@@ -393,7 +393,7 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
     if (!stream || stream->state == FINISHING || uv_is_active((uv_handle_t *)&stream->idle))
         return;
     uv_stream_t *handle = (uv_stream_t *)&stream->handle;
-    if (uv_stream_get_write_queue_size(handle) + data.size > TCP_QUEUE_SIZE_MAX) {
+    if (uv_stream_get_write_queue_size(handle) > TCP_QUEUE_SIZE_MAX) {
         uv_idle_start(&stream->idle, fail_later);
         return;
     }

@@ -305,17 +305,20 @@ static void a_replaced_recovery_key_is_worthless(void **state)
     assert_true(root_keys_is_unreviewed(&world.log, world.log.entries[1]));
 }
 
-static void fill_term(struct world *world, const struct item *first)
+// Adds entries up to number `count`, and returns the last one.
+static struct item fill_term(struct world *world, const struct item *first, uint64_t count)
 {
     const struct envelope_signer thief = support_signer(&world->fleet, ROOT);
     const struct authority_entry filler = {.change = AUTHORITY_SETTING, .setting = {"color", "red"}};
     struct item last = *first;
-    for (uint64_t number = 2; number <= LIMIT_AUTHORITY_COUNT_MAX; number++) {
+    for (uint64_t number = 2; number <= count; number++) {
         last.envelope = (struct buffer){0};
         last.id = support_sign_entry(&thief, number, &last.id.hash, filler, &last.envelope);
         assert_int_equal(add(world, &last), 0);
         buffer_deinit(&last.envelope);
     }
+    last.entry.number = count;
+    return last;
 }
 
 static void receive(void *log, struct bytes entry)
@@ -328,7 +331,7 @@ static void a_full_log_admits_the_ancestors_of_a_checkpoint(void **state)
     (void)state;
     CLEANUP(world_deinit) struct world world = {0};
     const struct item *first = world_init(&world, true);
-    fill_term(&world, first);
+    fill_term(&world, first, LIMIT_AUTHORITY_COUNT_MAX);
     const struct item *second = sign(&world, ROOT, first, grant(OTHER)),
                       *third = sign(&world, ROOT, second, grant(OPERATOR + 1)),
                       *rotation = sign(&world, RECOVERY, third, checkpoint(1, SUCCESSOR, RECOVERY));
@@ -342,12 +345,34 @@ static void a_full_log_admits_the_ancestors_of_a_checkpoint(void **state)
     assert_true(may_sign(&world, SUCCESSOR) && may_act(&world, OPERATOR + 1));
 }
 
+static size_t link_budget;
+
+static void receive_briefly(void *log, struct bytes entry)
+{
+    if (!link_budget)
+        return;
+    link_budget--;
+    receive(log, entry);
+}
+
+static void the_end_of_a_long_log_arrives_before_the_link_breaks(void **state)
+{
+    (void)state;
+    CLEANUP(world_deinit) struct world owner = {0}, node = {0};
+    const struct item last = fill_term(&owner, world_init(&owner, true), 40);
+    fill_term(&node, world_init(&node, true), 40);
+    assert_int_equal(add(&owner, sign(&owner, ROOT, &last, grant(OPERATOR + 1))), 0);
+    link_budget = 16;
+    root_keys_send_all(&owner.log, receive_briefly, &node.log);
+    assert_true(may_act(&node, OPERATOR + 1));
+}
+
 static void a_thief_who_fills_the_log_does_not_block_the_recovery(void **state)
 {
     (void)state;
     CLEANUP(world_deinit) struct world world = {0};
     const struct item *first = world_init(&world, true);
-    fill_term(&world, first);
+    fill_term(&world, first, LIMIT_AUTHORITY_COUNT_MAX);
     const struct item *late = sign(&world, ROOT, first, grant(OTHER)),
                       *rotation = sign(&world, RECOVERY, first, checkpoint(1, SUCCESSOR, RECOVERY));
     assert_int_equal(add(&world, late), AUTHORITY_LOG_FULL);
@@ -368,6 +393,7 @@ int main(void)
         cmocka_unit_test(the_history_can_verify_a_key_whose_grant_has_lost_a_fork),
         cmocka_unit_test(a_replaced_recovery_key_is_worthless),
         cmocka_unit_test(a_full_log_admits_the_ancestors_of_a_checkpoint),
+        cmocka_unit_test(the_end_of_a_long_log_arrives_before_the_link_breaks),
         cmocka_unit_test(a_thief_who_fills_the_log_does_not_block_the_recovery),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

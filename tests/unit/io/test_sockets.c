@@ -132,7 +132,7 @@ static void stream_carries_data_both_ways(void **state)
 static void close_flushes_pending_data(void **state)
 {
     (void)state;
-    static uint8_t data[1024 * 1024];
+    static uint8_t data[TCP_QUEUE_SIZE_MAX + 1]; // such as a long authority log
     tcp_start(&tcp);
     tcp_connect(&tcp, 1, &here);
     support_feed_run(&feed, EVENT_STREAM_OPENED, 2);
