@@ -171,6 +171,8 @@ bool authority_log_restores(const struct authority_log *log, const struct node_i
                             const struct node_id *node);
 // Returns true if any grant of the operator has no restrictions, so that the key could change nodes.
 bool authority_log_was_unrestricted(const struct authority_log_operator *operator_);
+// Returns true if any grant, present or past, let the operator define jobs in the namespace. Accepts NULL.
+bool authority_log_could_define(const struct authority_log_operator *operator_, const char *namespace_name);
 
 const char *authority_log_outcome_text(int outcome);
 

@@ -111,3 +111,12 @@ void authority_log_apply_revocation(struct authority_log *log, const struct auth
     revocation->stamp = MIN_OF(revocation->stamp, added.stamp);
     revocation->number = MIN_OF(revocation->number, added.number);
 }
+
+bool authority_log_could_define(const struct authority_log_operator *operator_, const char *namespace_name)
+{
+    for (size_t i = 0; operator_ && i < operator_->grant_count; i++)
+        if (scope_has_action(&operator_->grants[i].scope, SCOPE_DEFINE) &&
+            scope_has_namespace(&operator_->grants[i].scope, namespace_name))
+            return true;
+    return false;
+}

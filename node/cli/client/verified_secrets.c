@@ -123,23 +123,15 @@ struct gate_origin secrets_origin(const struct session *session, const struct ta
     return origin;
 }
 
-static bool could_define(const struct authority_log_operator *operator_, const char *namespace_name)
-{
-    for (size_t i = 0; operator_ && i < operator_->grant_count; i++)
-        if (scope_has_action(&operator_->grants[i].scope, SCOPE_DEFINE) &&
-            scope_has_namespace(&operator_->grants[i].scope, namespace_name))
-            return true;
-    return false;
-}
-
 json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struct authority_log *log,
                              const struct node_id *id)
 {
     json_t *names = json_array();
     for (struct table_job *entry = NULL; (entry = table_next_secret(&secrets->table, entry));) {
         const struct secret *secret = table_job_secret(entry);
-        if (secret && (secret_is_sealed_to(entry, id) ||
-                       could_define(authority_log_find_operator(log, id), secret->namespace_name)))
+        if (secret &&
+            (secret_is_sealed_to(entry, id) ||
+             authority_log_could_define(authority_log_find_operator(log, id), secret->namespace_name)))
             json_array_append_new(names,
                                   json_string(secrets_name(secret->namespace_name, secret->name).text));
     }

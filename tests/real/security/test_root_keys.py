@@ -183,6 +183,14 @@ class RootKeys(Desk):
         self.one.run("label", "one", "site=home")
         self.assertEqual(self.one.ask("members")["items"][0]["labels"], {"site": "home"})
 
+    def test_a_revocation_names_the_webhooks_that_outlast_it(self):
+        bob = self.one.operator("bob", "--namespace", "lab")
+        for job, *key in ("lab/shared", "--operator", bob), ("own",):
+            self.one.add(job, "--", "true")
+            self.one.run("hook", "add", job, *key)
+        self.one.run("set", "lab/shared", "--note", "mine")
+        self.assertEqual(self.one.ask("key", "revoke", "bob")["webhooks"], ["lab/shared"])
+
     def test_a_peer_that_lacks_the_thiefs_grant_says_where_the_trail_is(self):
         two = self.fleet.join("two", self.one, start=False)
         entry = self.head()

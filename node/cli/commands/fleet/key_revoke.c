@@ -45,6 +45,7 @@ struct revoking {
     json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
     json_t *secrets;     // names of the secrets whose current record this key signed
     json_t *rotate;      // names of the secrets that the key could read
+    json_t *webhooks;    // names of other keys' jobs whose webhook URL the key could have made
     json_t *batches;     // names of the batches in which the key has unfinished tasks
     json_t *execs;       // names of the key's `exec` commands that have not expired
     struct revocation revocation;
@@ -159,10 +160,17 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
 static int visit_job(void *context, const struct job_view *view)
 {
     struct revoking *revoking = context;
-    if (!node_id_equal(&view->signed_.signer_id, &revoking->id))
+    const struct definition *job = &view->signed_.definition;
+    if (!node_id_equal(&view->signed_.signer_id, &revoking->id)) {
+        if (job->webhook.gateways &&
+            authority_log_could_define(
+                authority_log_find_operator(&revoking->session.trust.log, &revoking->id),
+                job->namespace_name))
+            json_array_append_new(revoking->webhooks, document_text(name_short_job(view->job)));
         return COMMAND_DONE;
+    }
     // A job that reduced permissions had stopped must not run again merely because its author leaves.
-    const struct permission_request request = permission_for_definition(&view->signed_.definition);
+    const struct permission_request request = permission_for_definition(job);
     const struct scope *scope = permission_find_scope(&revoking->session.trust.log, &revoking->id);
     const bool is_left = revoking->adopts && (!permission_is_in_scope(scope, &request) ||
                                               job_view_check_supported(view) != COMMAND_DONE ||
@@ -290,6 +298,7 @@ static bool collect_jobs(struct revoking *revoking)
     struct session *session = &revoking->session;
     json_array_clear(revoking->not_adopted);
     json_array_clear(revoking->rotate);
+    json_array_clear(revoking->webhooks);
     const int secrets_status = collect_secrets(revoking);
     const int jobs_status = job_view_each_local(&session->client, &session->trust, visit_job, revoking);
     return secrets_status == COMMAND_DONE && jobs_status == COMMAND_DONE;
@@ -423,6 +432,8 @@ static void print_revoked(const struct revoking *revoking)
                                  : ": set by this key, so runs that use them are denied");
     print_names("rotate", revoking->rotate,
                 ": the key could read these secrets; change each with `katydid secret set NAME`");
+    print_names("webhooks", revoking->webhooks,
+                ": the key's holder may know these URLs; replace each with `katydid hook rotate JOB`");
     print_names("admitted", revoking->revocation.nodes, ": they remain in the fleet; see `katydid members`");
     print_names("unseated", revoking->revocation.unseated_nodes,
                 ": their inviter was expelled or their token revoked, so they obey "
@@ -508,6 +519,7 @@ int key_revoke(const struct command_line *line)
         .not_adopted = json_array(),
         .secrets = json_array(),
         .rotate = json_array(),
+        .webhooks = json_array(),
         .batches = json_array(),
         .execs = json_array(),
         .revocation = {.nodes = json_array(), .changed_nodes = json_array(), .unseated_nodes = json_array()}};
@@ -516,6 +528,7 @@ int key_revoke(const struct command_line *line)
                   "adopted", revoking.adopts, "not_adopted", revoking.not_adopted, "secrets",
                   revoking.secrets, "rotate", revoking.rotate, "nodes", revoking.revocation.nodes, "batches",
                   revoking.batches, "execs", revoking.execs);
+    json_object_set_new(revoking.result, "webhooks", revoking.webhooks);
     json_object_set_new(revoking.result, "changed_nodes", revoking.revocation.changed_nodes);
     json_object_set_new(revoking.result, "unseated_nodes", revoking.revocation.unseated_nodes);
     int status = run_revocation(line, &revoking);
