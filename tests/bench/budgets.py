@@ -25,7 +25,7 @@ def peak_idle_bytes(agents, binary=PACKAGED):
     for name in ("idle", "one", "two"):
         first.add(f"on-{name}", "--cron", "0 3 29 2 *", "--node", name, "--", "true")
     first.add("anywhere", "--every", "300d", "--", "true")
-    first.run("run", "on-idle", "--wait")  # leaves a spare supervisor
+    first.run("run", "on-idle", "--wait")  # what a run leaves behind counts too
     time.sleep(SETTLE_SECONDS)
     pids, peak = node.own_processes(), 0
     for _ in range(SAMPLE_SECONDS):

@@ -242,11 +242,11 @@ static void start_next(struct children *children, uint64_t now_ms)
 
 void children_keep_spare(struct children *children, uint64_t now_ms)
 {
-    while (children->idle_count > 1 && now_ms >= children->idle[0].since_ms + CHILDREN_IDLE_MS) {
+    while (children->idle_count && now_ms >= children->idle[0].since_ms + CHILDREN_IDLE_MS) {
         close(children->idle[0].socket);
         SORTED_REMOVE(children->idle, children->idle_count, 0);
     }
-    if (!children->idle_count && children->assigned_ms)
+    if (!children->idle_count && children->assigned_ms && now_ms < children->assigned_ms + CHILDREN_IDLE_MS)
         (void)add_spare(children, now_ms); // on failure, the next start tries again and reports why
 }
 

@@ -23,7 +23,7 @@ enum {
     CHILDREN_STARTING_COUNT = 4,
     CHILDREN_STUCK_MS = 50,
     CHILDREN_IDLE_COUNT_MAX = 32,
-    CHILDREN_IDLE_MS = 70000, // all idle supervisors but one exit after this long
+    CHILDREN_IDLE_MS = 70000, // an idle supervisor exits after this long
 };
 
 enum children_state {
@@ -134,7 +134,7 @@ void children_reap(struct children *children); // call after SIGCHLD
 void children_tick(struct children *children,
                    uint64_t now_ms); // starts commands; call on every turn of the loop
 uint64_t children_deadline_ms(const struct children *children);
-// Ends surplus idle supervisors. Once any command has run, launches one if none is idle. Call once a second.
+// Ends long-idle supervisors. After a recent start, launches one if none is idle. Call once a second.
 void children_keep_spare(struct children *children, uint64_t now_ms);
 
 #endif

@@ -183,6 +183,16 @@ static void idle_supervisor_is_used_again_unless_it_has_died(void **state)
     assert_int_equal(fixture->run->frame.result.exit_code, 5);
 }
 
+static void idle_node_keeps_no_supervisor(void **state)
+{
+    struct fixture *fixture = *state;
+    const pid_t pid = start(fixture, "true")->child->pid;
+    await_phase(fixture, SUPERVISOR_DONE);
+    children_keep_spare(&fixture->children, clock_now_ms() + CHILDREN_IDLE_MS);
+    assert_int_equal(fixture->children.idle_count, 0);
+    assert_int_equal(waitpid(pid, NULL, 0), pid);
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 2 && strcmp(argv[1], SUPERVISOR_ARGUMENT) == 0)
@@ -195,6 +205,7 @@ int main(int argc, char **argv)
         TEST(process_that_survives_sigkill_is_named),
         TEST(killed_supervisor_ends_its_run),
         TEST(idle_supervisor_is_used_again_unless_it_has_died),
+        TEST(idle_node_keeps_no_supervisor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
