@@ -49,6 +49,31 @@ const struct node_id *queue_find_holder(const struct queue *queue, const struct 
     return NULL;
 }
 
+enum { PATIENCE_MS = 10000 };
+
+bool queue_reservation_has_lapsed(struct queue *queue, const struct queue_entry *large,
+                                  const struct queue_lane *lane, uint64_t now_ms)
+{
+    struct queue_amounts needed = large->lane->demand;
+    bool is_blocked = false, has_limited = false;
+    for (size_t i = 0; i < queue->running_count; i++) {
+        const struct queue_entry *run = queue->running[i];
+        const uint64_t passed_ms = MAX_OF(run->has_passed ? run->since_ms : 0, large->since_ms);
+        const uint64_t lapse_ms = passed_ms + (passed_ms - large->since_ms) + PATIENCE_MS;
+        if (now_ms < lapse_ms) {
+            queue->next_move_ms = MIN_OF(queue->next_move_ms, lapse_ms);
+            continue;
+        }
+        if (node_id_equal(&run->lane->quota.signer, &lane->quota.signer))
+            continue;
+        has_limited |= run->lane->quota.is_limited;
+        for (int kind = 0; kind < large->lane->kind_end; kind++)
+            if (needed.of[kind])
+                is_blocked |= (needed.of[kind] += run->lane->demand.of[kind]) > queue->capacity.of[kind];
+    }
+    return is_blocked && has_limited;
+}
+
 static bool leaves_last_slot(const struct queue *queue, const struct queue_lane *lane)
 {
     const int64_t *free = queue->free.of, *demand = lane->demand.of;

@@ -20,6 +20,11 @@ bool queue_may_reserve(struct queue *queue, const struct queue_lane *lane);
 // Returns another key with limits that holds a resource which the lane lacks, without a limit on it, or NULL.
 const struct node_id *queue_find_holder(const struct queue *queue, const struct queue_lane *lane,
                                         const char **ret_resource);
+// Returns true if the reservation of `large` no longer binds the key of `lane`: after 10 s, it still cannot
+// start beside the runs of other keys, one of which has limits. A run that has passed it counts only once its
+// wait has doubled, so runs of bounded length cannot starve it. Lowers `next_move_ms` to the next such time.
+bool queue_reservation_has_lapsed(struct queue *queue, const struct queue_entry *large,
+                                  const struct queue_lane *lane, uint64_t now_ms);
 // Returns an equal part of the limited slots for each key with limits that has entries, or 0 without a second
 // one.
 int64_t queue_equal_share(const struct queue *queue);

@@ -592,11 +592,19 @@ static bool may_pass(const struct queue_amounts *free, const struct queue_entry 
            !(entry->lane->quota.webhook && entry->lane->started_count);
 }
 
-// Returns an entry that may pass reservations for which a key with limits is to blame, or NULL.
-static struct queue_entry *find_backfill(const struct queue *queue)
+static void reserve_awaited(struct queue_amounts *free, const struct queue_entry *entry)
 {
-    struct queue_amounts free = queue->free, for_limited = queue->free;
-    struct queue_entry *entry = NULL, *first = NULL;
+    const bool is_new = entry->state == QUEUE_WAITING;
+    reserve(free, entry, SHARED, !is_new || fits(free, entry, HELD));
+    reserve(free, entry, HELD, is_new);
+}
+
+// Returns an entry that may pass reservations for which a key with limits is to blame, or NULL.
+static struct queue_entry *find_backfill(struct queue *queue, uint64_t now_ms)
+{
+    struct queue_amounts free = queue->free;
+    struct queue_entry *entry = NULL, *first = NULL, *large[QUEUE_PASS_COUNT_MAX];
+    size_t large_count = 0;
     struct queue_amounts attainable = queue->capacity;
     bool may_one_pass = free.of[QUEUE_LIMITED_SLOTS] < queue->capacity.of[QUEUE_LIMITED_SLOTS];
     for (size_t i = 0; i < queue->running_count; i++) {
@@ -605,27 +613,28 @@ static struct queue_entry *find_backfill(const struct queue *queue)
         else
             may_one_pass &= !queue->running[i]->has_passed;
     }
-    for (int passed = 0;
-         passed < QUEUE_PASS_COUNT_MAX && (entry = find_after(queue, entry, UNLIMITED_HEADS, &free));
-         passed++) {
+    while (large_count < COUNT_OF(large) && (entry = find_after(queue, entry, UNLIMITED_HEADS, &free))) {
         if (may_pass(&free, entry))
             return entry;
-        const bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(&free, entry, HELD);
-        const bool reserves = !may_one_pass && fits(&attainable, entry, BOTH);
-        reserve(&free, entry, SHARED, has_held && reserves);
-        reserve(&free, entry, HELD, is_new && reserves);
-        reserve(&for_limited, entry, SHARED, has_held);
-        reserve(&for_limited, entry, HELD, is_new);
+        if (!may_one_pass && fits(&attainable, entry, BOTH))
+            reserve_awaited(&free, entry);
+        large[large_count++] = entry;
     }
     const int64_t share = queue_equal_share(queue);
     for (size_t i = 0; i < queue->lane_count; i++) {
         const struct queue_lane *lane = queue->lanes[i];
         if (!lane->quota.is_limited ||
             lane->quota_used.of[QUEUE_SLOTS] + lane->demand.of[QUEUE_SLOTS] > share ||
-            queue_is_barred(queue, lane, &for_limited))
+            queue_is_barred(queue, lane, &queue->free))
             continue;
         entry = tree_find_first(&lane->waiting);
-        if (entry && may_pass(&for_limited, entry) && (!first || compare_keys(&entry->key, &first->key) < 0))
+        if (!entry || (first && compare_keys(&entry->key, &first->key) > 0))
+            continue;
+        free = queue->free;
+        for (size_t k = 0; k < large_count && may_pass(&free, entry); k++)
+            if (!queue_reservation_has_lapsed(queue, large[k], lane, now_ms))
+                reserve_awaited(&free, large[k]);
+        if (may_pass(&free, entry))
             first = entry;
     }
     return first;
@@ -679,7 +688,7 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
     for (size_t i = 0; i < queue->lane_count; i++)
         queue->lanes[i]->quota_wanted = (struct queue_amounts){0};
     struct queue_entry *backfill =
-        made == QUEUE_NONE && queue->free.of[QUEUE_SLOTS] > 0 ? find_backfill(queue) : NULL;
+        made == QUEUE_NONE && queue->free.of[QUEUE_SLOTS] > 0 ? find_backfill(queue, now_ms) : NULL;
     if (backfill) {
         backfill->has_passed = true;
         struct queue_amounts free = queue->free;

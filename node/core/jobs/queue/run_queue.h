@@ -13,7 +13,8 @@
 //   count towards both. An entry that waits for either limit reserves nothing, so other keys' runs pass it.
 // - Such a key cannot keep slots idle. Its reservations bind no key without limits, and no other key below an
 //   equal share of the slots. It reserves no more than its quota. While it runs, keys without limits pass
-//   their own reservations: one run at a time, or freely if the demand cannot fit beside it.
+//   their own reservations: one run at a time, or freely if the demand cannot fit beside it. Other keys pass
+//   them after a while (queue_reservation_has_lapsed()).
 // - A webhook with a started run does not take the last free slot.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.

@@ -125,6 +125,38 @@ static void a_waiting_run_of_a_limited_key_keeps_no_slot_idle(void **state)
     assert_move(4, QUEUE_NONE, NULL);
 }
 
+static void a_long_run_of_one_key_holds_up_no_other_key(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8", "fifo");
+    struct queue_entry *holder = ADD("", 0, LONG, KEY(1, 2));
+    assert_move(0, QUEUE_START, holder);
+    const struct queue_entry *large = ADD("slots=8", 1000, LONG);
+    struct queue_entry *own = ADD("", 2000, LONG, KEY(1, 2)), *other = ADD("", 3000, LONG, KEY(2, 0));
+    assert_move(10999, QUEUE_NONE, NULL);
+    assert_move(11000, QUEUE_START, other);
+    queue_remove(&queue, holder);
+    assert_move(30999, QUEUE_NONE, NULL); // the patience doubles, so that the large demand starts in the end
+    assert_move(31000, QUEUE_START, own);
+    queue_remove(&queue, other);
+    (void)ADD("", 32000, LONG, KEY(2, 0));
+    assert_move(70999, QUEUE_NONE, NULL);
+    queue_remove(&queue, own);
+    assert_move(70999, QUEUE_START, large);
+}
+
+static void nor_do_its_many_short_runs(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8", "fifo");
+    struct queue_entry *first = ADD("", 0, LONG, KEY(1, 1)), *second = ADD("", 0, LONG, KEY(1, 1));
+    assert_move(0, QUEUE_START, first);
+    (void)ADD("slots=8", 1000, LONG);
+    queue_remove(&queue, first);
+    assert_move(8000, QUEUE_START, second);
+    assert_move(11000, QUEUE_START, ADD("", 9000, LONG, KEY(2, 0)));
+}
+
 static void nor_does_a_run_that_waits_for_such_a_key(void **state)
 {
     (void)state;
@@ -607,6 +639,8 @@ int main(void)
         TEST(a_webhook_leaves_the_last_free_slot_and_starves_no_key),
         TEST(a_waiting_run_of_a_limited_key_keeps_no_slot_idle),
         TEST(nor_does_a_run_that_waits_for_such_a_key),
+        TEST(a_long_run_of_one_key_holds_up_no_other_key),
+        TEST(nor_do_its_many_short_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
