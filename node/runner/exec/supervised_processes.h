@@ -72,6 +72,7 @@ struct processes_files { // what must follow the command before the run has a re
     char user[NAME_SIZE];
     struct files_task task; // owned; it has a grant if the run collects
     struct files_helper helper;
+    uint64_t limit_ms;         // time for the task; 0 for the longest, as after a hot upgrade
     bool lacks_upstream_files; // as in struct check
 };
 

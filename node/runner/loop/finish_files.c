@@ -6,6 +6,10 @@
 enum { LIMIT_MS = 2 * 3600 * 1000 };
 
 static const struct files_report INTERRUPTION = {.outcome = FILES_INTERRUPTED};
+static const struct files_report TIMEOUT = {
+    .outcome = FILES_FAILED,
+    .detail =
+        "it took too long; it gets the job's --time-limit once more, up to 2 hours, while its key is valid"};
 
 // A failed or partial collection fails a run that would otherwise have succeeded.
 static void add_collection(struct frame *frame, const struct files_report *report)
@@ -59,8 +63,7 @@ static void on_change(void *context, const struct children_entry *child)
 static void advance(struct runner *runner, struct processes_run *run)
 {
     if (clock_now_ms() >= run->deadline_ms) {
-        complete(runner, run,
-                 &(struct files_report){.outcome = FILES_FAILED, .detail = "it took more than 2 hours"});
+        complete(runner, run, &TIMEOUT);
         return;
     }
     files_helper_tick(&run->files.helper);
@@ -87,7 +90,8 @@ void finish_files_begin(struct runner *runner, struct processes_run *run)
         add_collection(&provisional, &INTERRUPTION);
     (void)!start_journal_result(runner, run, provisional);
     durable_start_sync_soon(runner);
-    run->deadline_ms = clock_now_ms() + LIMIT_MS;
+    run->deadline_ms =
+        clock_now_ms() + MIN_OF(run->files.limit_ms ? run->files.limit_ms : UINT64_MAX, (uint64_t)LIMIT_MS);
     advance(runner, run);
 }
 

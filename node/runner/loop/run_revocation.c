@@ -164,7 +164,8 @@ void run_revocation_tick(struct runner *runner)
             check_released(runner, &context, runner->children.items[i]);
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
-        if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)
+        if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING ||
+            processes_is_finishing(run))
             check_run(runner, &context, run);
     }
 }

@@ -8,7 +8,9 @@
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 // Adds the words of a source, except for its KEY.
 static void add_source(struct files_task *task, const char *job, const struct content_ref *content,
@@ -243,6 +245,15 @@ static void add_excludes(struct files_task *task, const struct definition_files 
     files_task_add(task, (const char *)lines.data);
 }
 
+static uint64_t collection_min_ms(void)
+{
+#ifdef KATYDID_TESTING
+    if (getenv("KATYDID_SHORT_COLLECTION"))
+        return 0;
+#endif
+    return 120000;
+}
+
 struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
                                         const struct environment *environment)
 {
@@ -256,6 +267,8 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
     if (!definition->files.collect_count && !is_checked[FILES_ATTACHED] && !is_checked[FILES_UPSTREAM])
         return plan;
     memcpy(plan.user, check->user.name, sizeof plan.user);
+    if (check->user.user != geteuid()) // that user can slow the helper down, while the run holds its slot
+        plan.limit_ms = MAX_OF((uint64_t)definition_time_limit_ms(definition), collection_min_ms());
     files_task_add(&plan.task, check->files_key[0] ? "seal" : "finish");
     if (check->files_key[0]) {
         files_task_add(&plan.task, check->files_key);

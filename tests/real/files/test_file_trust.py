@@ -211,6 +211,34 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("no progress", fleet.wait_until(lambda: self.a.ended("j1", "failed"), 30, "the run fails")[0]["reason"])
         fleet.wait_until(lambda: "j1" in self.a.run("status", status=None).stdout, 30, "status names the job")
 
+    def begin_collection(self, *options):
+        """Runs job j, and stops the helper that collects its files."""
+        self.a.run("add", "j", "--directory", "/", "--collect", "/etc/passwd", *options, "--", "sleep", "999")
+        self.a.run("run", "j")
+        command, = fleet.wait_until(lambda: [pid for pid in processes.descendants_of(self.a.runner)
+                                             if processes.name_of(pid) == "sleep"], 30, "the run starts")
+        processes.send(self.a.network_process(), signal.SIGSTOP)
+        processes.send(command, signal.SIGKILL)
+        processes.send(fleet.wait_until(self.helpers, 30, "the helper waits for the store")[0], signal.SIGSTOP)
+        processes.send(self.a.network_process(), signal.SIGCONT)
+
+    def assert_collection_timed_out(self):
+        self.assertIn("took too long", fleet.wait_until(lambda: self.a.ended("j"), 90, "the run ends")[0]["reason"])
+
+    @needs.root
+    @needs.hooks
+    def test_a_helper_ends_with_the_time_limit(self):
+        self.a.stop()
+        self.a.environment["KATYDID_SHORT_COLLECTION"] = "1"
+        self.a.start()
+        self.begin_collection("--user", "nobody", "--time-limit", "15s")
+        self.assert_collection_timed_out()
+
+    def test_a_helper_ends_with_its_key(self):
+        self.begin_collection(*fleet.USER, "--operator", self.a.operator("bob"))
+        self.a.run("key", "revoke", "bob")
+        self.assert_collection_timed_out()
+
 
 if __name__ == "__main__":
     fleet_case.main()
