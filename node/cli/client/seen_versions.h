@@ -33,6 +33,10 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_OWN_VERSION = 16,
     SEEN_OWN_STAMP = 17,
     SEEN_PATTERN = 18, // by signer, job and a `collect` pattern that the user has chosen; the mark is 1
+    // By job, the mark counts the user's changes to what an upload leaves out. By job and those rules, it is
+    // the
+    // count when they last came into use.
+    SEEN_EXCLUDES = 19,
 };
 
 struct seen_versions;

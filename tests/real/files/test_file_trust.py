@@ -167,6 +167,14 @@ class FileTrust(fleet_case.FleetCase):
         self.assertEqual([marker in stored for marker in (sent, received, attached)], [False, False, True])
         self.assertIn("are encrypted", self.sh(f"cmp received got; katydid fetch {job}", 1))
 
+    def test_no_other_key_chooses_what_an_upload_leaves_out(self):
+        bob = self.a.operator("bob")
+        self.sh("touch src/private; katydid add j $U --attach src --exclude private -- true")
+        for change in "--exclude '!*'", "--unset exclude", "--exclude private --attach-ignored":
+            self.sh(f"katydid set j --attach src; katydid --keys bobs --operator {bob} set j --attach f {change}; katydid set j --note $RANDOM")
+            self.assertIn("not those of your last upload", self.sh("katydid set j --attach src", 1))
+            self.sh("katydid set j --attach src --exclude private --unset attach-ignored")
+
     def hold_up(self, count, *user):
         """Starts jobs whose helpers hang: each finds a pipe that its job has put in place of the index of its files."""
         for number in range(count):

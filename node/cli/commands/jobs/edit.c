@@ -279,6 +279,7 @@ static int set(struct editing *editing)
     if (!hash_equal(&wanted, &present))
         RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));
     RETURN_IF_ERROR(upstream_warnings_print(&job, 1, editing->session));
+    RETURN_IF_ERROR(attachments_check_rules(editing->session, &job, before));
     RETURN_IF_ERROR(upload_files(editing, &job));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
