@@ -229,8 +229,8 @@ const char *table_outcome_text(int outcome)
         [TABLE_TOO_MANY_PAUSES] = "the job already has too many active pauses",
         [TABLE_PAUSED_TOO_OFTEN] =
             "the job was paused too often in the last 400 days; use a blackout instead",
-        [TABLE_RETRY_REPEATED] = "a retry of that run is already waiting; `katydid why` says for what, and "
-                                 "`katydid cancel` withdraws it",
+        [TABLE_RETRY_REPEATED] =
+            "a retry of that run is already waiting; see `katydid why`, or `katydid cancel` it",
         [TABLE_TOO_MANY_JOBS] =
             "the fleet has too many jobs; remove some, or wait for one-off work to expire",
         [TABLE_TOO_MANY_REQUESTS] =
