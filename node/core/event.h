@@ -106,6 +106,7 @@ struct event_store_space {
     bool has_audit_gaps;     // the audit log has dropped entries for lack of space
     struct event_full_key {  // has used up its share of the audit log
         struct node_id key;
+        bool is_of_events;                 // those have a share of their own
         uint8_t urgency_min;               // the lowest enum audit_urgency that still has space
     } full_keys[EVENT_FULL_KEY_COUNT_MAX]; // followed by zeros
 };

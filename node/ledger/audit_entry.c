@@ -102,6 +102,17 @@ static bool read_request(struct audit_entry *entry, struct arena *arena)
     return true;
 }
 
+static bool read_event(struct audit_entry *entry, struct arena *arena)
+{
+    struct event_record event;
+    if (event_record_decode(entry->envelope.body, arena, &event))
+        return false;
+    entry->class = AUDIT_EVENTS;
+    entry->stamp = event.stamp;
+    entry->is_routine = true;
+    return true;
+}
+
 static bool read_body(struct audit_entry *entry, struct buffer *redacted)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -118,6 +129,8 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
         return read_secret(entry, &arena, redacted);
     case ENVELOPE_RUN_REQUEST:
         return read_request(entry, &arena);
+    case ENVELOPE_EVENT:
+        return read_event(entry, &arena);
     case ENVELOPE_PAUSE:
         if (pause_decode(body, &arena, &pause))
             return false;
@@ -281,7 +294,7 @@ void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scra
 
 bool audit_entry_is_redacted(const struct audit_entry *entry)
 {
-    return entry->class >= AUDIT_REDACTED;
+    return entry->class == AUDIT_REDACTED || entry->class == AUDIT_SECOND_HAND;
 }
 
 bool audit_entry_is_signed(const struct audit_entry *entry, const struct fleet_id *fleet,

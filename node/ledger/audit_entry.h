@@ -16,8 +16,9 @@
 #include "proto/base/name_validation.h"
 #include "proto/record/signed_envelope.h"
 
-#define AUDIT_META    "audit" // while this metadata key is set, the store keeps the log
-#define AUDIT_KEEP_MS (366LL * 24 * 3600 * 1000)
+#define AUDIT_META           "audit" // while this metadata key is set, the store keeps the log
+#define AUDIT_KEEP_MS        (366LL * 24 * 3600 * 1000)
+#define AUDIT_KEEP_EVENTS_MS (31LL * 24 * 3600 * 1000)
 
 struct audit_key { // names an entry, and sorts by time: stamp, big endian | hash
     uint8_t b[8 + 16];
@@ -28,9 +29,10 @@ enum audit_class {
     AUDIT_CHANGES,
     AUDIT_COMMANDS,
     AUDIT_RUNS,
-    // The last two are redacted.
+    // The next two are redacted.
     AUDIT_REDACTED,    // this node has verified the whole record
     AUDIT_SECOND_HAND, // from a backup or another peer, which may have invented an unsigned one
+    AUDIT_EVENTS,      // a script may emit thousands a day, so these have their own share, and expire sooner
     AUDIT_CLASS_COUNT
 };
 // A version stays for AUDIT_KEEP_MS after the next version or the removal of its subject.
@@ -48,7 +50,8 @@ struct audit_entry {
     enum audit_role role;
     enum audit_urgency urgency;
     char name[NAME_SIZE]; // of the job, with its transient suffix and without its namespace
-    bool is_routine; // the cancellation with which each `exec` ends; logged only if it is not the author's
+    // An event, or the cancellation with which each `exec` ends. Only ingest/audit_gate.h logs some of these.
+    bool is_routine;
     struct hash private_hash;  // from the trailer, or zero
     struct audit_key bare_key; // without the trailer, as 1.1.0 knows the entry; only if it is redacted
 };

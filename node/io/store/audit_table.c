@@ -35,7 +35,7 @@ struct share { // the column `share`
 static int measure(struct database *database, struct share share, int64_t *ret_bytes)
 {
     struct share first = share, last = share;
-    if (share.class != AUDIT_SECOND_HAND) {
+    if (share.class < AUDIT_SECOND_HAND) {
         first.class = AUDIT_CHANGES;
         last.class = AUDIT_REDACTED;
     }
@@ -57,8 +57,9 @@ static int note_gap(struct database *database, struct share share, int64_t arriv
 int audit_table_report(struct database *database, struct event_store_space *space)
 {
     // Those that have written last come first, because the others may be revoked.
-    static const char sql[] = "SELECT substr(share, 1, 16), sum(size) / ?1 AS parts FROM audit_share s WHERE "
-                              "substr(share, 17) <> ?2 GROUP BY 1 HAVING parts >= ?3 ORDER BY max((SELECT "
+    static const char sql[] = "SELECT substr(share, 1, 16), sum(size) / ?1 AS parts, substr(share, 17) > ?2 "
+                              "FROM audit_share s WHERE "
+                              "substr(share, 17) <> ?2 GROUP BY 1, 3 HAVING parts >= ?3 ORDER BY max((SELECT "
                               "max(arrived) FROM audit WHERE share = s.share)) DESC LIMIT ?4";
     static const uint8_t second_hand = AUDIT_SECOND_HAND;
     int64_t has_gaps = 0;
@@ -69,6 +70,7 @@ int audit_table_report(struct database *database, struct event_store_space *spac
                                     SQL_NUMBER(WARNING_PARTS), SQL_NUMBER(EVENT_FULL_KEY_COUNT_MAX)));
     for (struct event_full_key *full = space->full_keys; database_next(database, rows, &outcome); full++) {
         database_column_id(rows, 0, &full->key, sizeof full->key);
+        full->is_of_events = sqlite3_column_int(rows, 2);
         const int64_t parts = sqlite3_column_int64(rows, 1);
         full->urgency_min = parts < WORK_PARTS   ? AUDIT_WORK
                             : parts < STOP_PARTS ? AUDIT_STOP
@@ -220,6 +222,16 @@ static int copy_before_drop(struct database *database, const struct effect_write
 
 // --- writes ---
 
+static int expire_events(struct database *database, int64_t before_ms)
+{
+    static const uint8_t class = AUDIT_EVENTS;
+    return database_run(
+        database,
+        "DELETE FROM audit WHERE row IN (SELECT row FROM audit WHERE share IN (SELECT share FROM audit_share "
+        "WHERE substr(share, 17) = ?1) AND arrived < ?2 LIMIT ?3)",
+        SQL_VALUES(SQL_BYTES(bytes_of(&class, 1)), SQL_NUMBER(before_ms), SQL_NUMBER(32 * EXPIRE_COUNT)));
+}
+
 // An entry must be old by its arrival too, because its signer chooses the stamp.
 static int expire(struct database *database, int64_t before_ms)
 {
@@ -231,6 +243,8 @@ static int expire(struct database *database, int64_t before_ms)
     int outcome = database_run(database, sql,
                                SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms), SQL_NUMBER(AUDIT_VERSION),
                                           SQL_NUMBER(AUDIT_NOTE), SQL_NUMBER(EXPIRE_COUNT)));
+    if (!outcome)
+        outcome = expire_events(database, before_ms + AUDIT_KEEP_MS - AUDIT_KEEP_EVENTS_MS);
     database->is_audit_report_due = true;
     return outcome ? outcome
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
@@ -301,6 +315,11 @@ static int compare_keys(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct audit_key));
 }
 
+static int original_class(uint8_t class)
+{
+    return class == AUDIT_SECOND_HAND ? AUDIT_REDACTED : class;
+}
+
 // Returns true if the sender of a MESSAGE_AUDIT_WANT has the entry `last` of this share, or has dropped it.
 static bool is_known(struct bytes items, const struct audit_gap *entry)
 {
@@ -309,7 +328,7 @@ static bool is_known(struct bytes items, const struct audit_gap *entry)
         struct audit_gap gap;
         reader_copy(&reader, &gap, sizeof gap);
         if (node_id_equal(&gap.signer, &entry->signer) &&
-            MIN_OF(gap.class, (uint8_t)AUDIT_REDACTED) == MIN_OF(entry->class, (uint8_t)AUDIT_REDACTED) &&
+            original_class(gap.class) == original_class(entry->class) &&
             compare_keys(&entry->last, &gap.last) <= 0)
             return true;
     }

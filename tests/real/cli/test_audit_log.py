@@ -28,6 +28,24 @@ class History(fleet_case.FleetCase):
         one.run("run", "feed", "--data", "marker")
         self.assertIn("6 bytes of data", changes(one, "feed")[0]["detail"])
 
+    def test_events_are_listed_and_use_up_no_share_of_other_work(self):
+        one = self.fleet.node("one")
+        one.init()
+        one.start("--store-size", "1M")
+        ann = ("--operator", one.operator("ann"))
+        one.add("job", "--event", "go", "--param", "V=1", "--", "true")
+        one.run(*ann, "emit", "go", "--param", "V=marker")
+        count = 0
+        while not (last := one.run(*ann, "emit", "noise", "--data", "x" * 4000, status=None)).returncode:
+            count += 1
+            self.assertLess(count, 100)
+        self.assertIn("history of changes", last.stderr)
+        self.assertIn("key ann has used up", one.run("status", status=None).stdout)
+        one.run(*ann, "run", "job")
+        listed = one.ask("history", "--by", "ann", "--limit", "200")
+        self.assertEqual((len(listed["changes"]), listed["gaps"]), (count + 2, []))
+        self.assertEqual([listed["changes"][-1][key] for key in ("action", "detail", "verified")], ["emit", "with V=marker", True])
+
     def test_every_kind_of_change_names_its_author(self):
         one = self.fleet.first_node()
         ann = ("--operator", one.operator("ann"))

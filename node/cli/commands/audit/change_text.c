@@ -363,6 +363,18 @@ static void describe_override(const struct change *change, struct change_text *o
         say_words(out, "steps of a chain with ", set.values, set.count);
 }
 
+static void describe_event(const struct change *change, struct change_text *out)
+{
+    DECODE(event_record, change, event);
+    struct parameter_set set;
+    out->action = "emit";
+    set_subject(out, event.namespace_name, event.name);
+    if (parameters_open(event.parameters, &event_arena, &set))
+        say_words(out, "with ", set.values, set.count);
+    if (event.data.size)
+        SAY(out, "< (%zu bytes of data)", event.data.size);
+}
+
 // --- the fleet ---
 
 static void describe_secret(const struct change *change, struct change_text *out)
@@ -419,6 +431,9 @@ int change_text_of(struct change_list *list, const struct change *change, struct
         break;
     case ENVELOPE_DELETE:
         describe_removal(change, out);
+        break;
+    case ENVELOPE_EVENT:
+        describe_event(change, out);
         break;
     case PARAMETERS_ENVELOPE:
         describe_override(change, out);

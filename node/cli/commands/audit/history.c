@@ -265,8 +265,12 @@ static int list_changes(struct listing *listing)
 static json_t *report_gaps(const struct listing *listing)
 {
     static const char *const CLASSES[AUDIT_CLASS_COUNT] = {
-        "changes", "commands", "runs and batches", "secrets and commands with input",
-        "secrets and commands with input that other peers report"};
+        "changes",
+        "commands",
+        "runs and batches",
+        "secrets and commands with input",
+        "secrets and commands with input that other peers report",
+        "events"};
     json_t *gaps = json_array();
     for (struct reader list = reader_of(buffer_view(&listing->list.gaps)); list.rest.size;) {
         struct audit_gap gap;

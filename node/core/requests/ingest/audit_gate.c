@@ -3,13 +3,15 @@
 #include "node/calendar/text/job_text.h"
 #include "node/core/fleet/state/self.h"
 #include "node/ledger/audit_entry.h"
+#include "proto/base/version.h"
 
 enum { COMMAND_SIZE_MAX = 512 }; // of a line in the agent's log
 
-static enum audit_urgency urgency_min(const struct self *self, const struct node_id *key)
+static enum audit_urgency urgency_min(const struct self *self, const struct envelope *envelope)
 {
     for (size_t i = 0; i < EVENT_FULL_KEY_COUNT_MAX; i++)
-        if (node_id_equal(&self->store_space.full_keys[i].key, key))
+        if (node_id_equal(&self->store_space.full_keys[i].key, &envelope->signer) &&
+            self->store_space.full_keys[i].is_of_events == (envelope->kind == ENVELOPE_EVENT))
             return self->store_space.full_keys[i].urgency_min;
     return AUDIT_WORK;
 }
@@ -19,15 +21,15 @@ bool audit_gate_refuses(const struct self *self, struct bytes record)
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct envelope envelope;
     struct audit_entry entry;
-    if (envelope_parse(record, &envelope) || urgency_min(self, &envelope.signer) == AUDIT_WORK)
+    if (envelope_parse(record, &envelope) || urgency_min(self, &envelope) == AUDIT_WORK)
         return false;
     const struct authority_log_operator *signer =
         authority_log_find_operator(&self->authority, &envelope.signer);
     if (!signer || !audit_entry_read(record, &scratch, &entry))
         return false;
     const struct record_id id = envelope_id(&envelope, &self->fleet, &signer->key);
-    return entry.urgency < urgency_min(self, &signer->id) && !table_find_record(&self->table, &id) &&
-           !directory_find_record(&self->directory, &id);
+    return entry.urgency < urgency_min(self, &envelope) && !event_set_find(&self->events, &id.hash) &&
+           !table_find_record(&self->table, &id) && !directory_find_record(&self->directory, &id);
 }
 
 // Returns true if the request is for a job that another key has defined.
@@ -99,7 +101,13 @@ static void log_authority(struct self *self, const struct envelope *envelope, co
                   is_void ? " (void)" : "");
 }
 
-// Events stay out of the audit log: a script may emit thousands a day, and a full share would refuse its key.
+static void add_routine(struct self *self, const struct envelope *envelope)
+{
+    outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
+                                                       .stamp = stamp_of_wall_ms(self->wall_ms),
+                                                       .envelope = envelope->raw});
+}
+
 static void log_event(struct self *self, const struct envelope *envelope, const char *id, const char *signer,
                       const char *key)
 {
@@ -109,6 +117,9 @@ static void log_event(struct self *self, const struct envelope *envelope, const 
         outbox_notice(&self->outbox, EFFECT_INFO,
                       "audit: record %.32s: %s (key %.8s) emitted %s/%s with %zu bytes of data", id, signer,
                       key, event.namespace_name, event.name, event.data.size);
+    // A peer of 1.1 cannot read such an entry, and would fetch it again and again.
+    if (version_rank(self->authority.min_version) >= version_rank(VERSION_RANKED_ROOTS))
+        add_routine(self, envelope);
 }
 
 void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id)
@@ -128,9 +139,7 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
         (entry.is_routine && !is_foreign(&self->table, &signer->id, id)))
         return;
     if (entry.is_routine)
-        outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
-                                                           .stamp = stamp_of_wall_ms(self->wall_ms),
-                                                           .envelope = envelope->raw});
+        add_routine(self, envelope);
     if (audit_entry_is_redacted(&entry)) // the record's id could confirm a guess at its input
         hex_encode(&entry.private_hash, HASH_SIZE, hash);
     describe_command(&entry.envelope, &command);

@@ -217,6 +217,27 @@ static void a_gap_keeps_only_its_own_share_from_being_fetched(void **state)
     assert_null(memmem(reply.data, reply.size, "flood", 5));
 }
 
+static void an_event_expires_after_a_month(void **state)
+{
+    (void)state;
+    struct buffer body = {0};
+    database.wall_ms = 400 * DAY_MS;
+    write_kind = EFFECT_WRITE_AUDIT;
+    event_record_encode(&(struct event_record){.namespace_name = "main",
+                                               .name = "go",
+                                               .stamp = stamp_of_wall_ms(database.wall_ms),
+                                               .expires_ms = database.wall_ms + 1,
+                                               .authority_number = 1},
+                        &body);
+    store(1, ENVELOPE_EVENT, &body);
+    pause_job(1, "job", database.wall_ms);
+    for (int64_t days = 431; days <= 432; days++) {
+        perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE,
+                                      .before_ms = days * DAY_MS - AUDIT_KEEP_MS});
+        assert_int_equal(number_of("SELECT count(*) FROM audit"), days == 431 ? 2 : 1);
+    }
+}
+
 static void a_version_ages_from_its_replacement(void **state)
 {
     (void)state;
@@ -371,6 +392,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_backdated_entry_from_the_redo_log_ages_from_the_restart, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_event_expires_after_a_month, set_up, tear_down),
         cmocka_unit_test_setup_teardown(heavy_use_displaces_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_gap_keeps_only_its_own_share_from_being_fetched, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_ages_from_its_replacement, set_up, tear_down),
