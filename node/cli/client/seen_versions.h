@@ -37,6 +37,7 @@ enum seen_kind { // the numbers are part of the file's format
     // the
     // count when they last came into use.
     SEEN_EXCLUDES = 19,
+    SEEN_EXPORT = 20, // see exported_jobs.h
 };
 
 struct seen_versions;

@@ -26,7 +26,7 @@ class Gate(fleet_case.FleetCase):
         said = self.node.run(*command, status=fleet.FAILED, **options).stderr
         for word in shown.split():
             self.assertIn(word, said)
-        return re.search(r"--accept \w+", said)[0].split()
+        return re.search(r"--accept [0-9a-f]{16,}", said)[0].split()
 
     def answer(self, word, *command):
         ours, theirs = pty.openpty()
@@ -80,6 +80,41 @@ class Gate(fleet_case.FleetCase):
             pathlib.Path(jobs, "all.yaml").write_text(node.run("export").stdout)
             self.assertRegex(node.run(*command).stderr, "(?s)lab/x, by bob; your key signs this:.*planted")
         self.assertNotIn("planted", node.run("set", "lab/x", "--note", "own").stderr)
+
+    def test_export_of_a_job_that_its_author_has_removed(self):
+        node, bob = self.node, ("--operator", self.node.operator("bob"))
+        node.add("gone", *bob, "--every", "1h", "--", "echo", "planted")
+        exported = node.run("export").stdout
+        for job in "gone", "job":
+            node.run(*bob, "rm", job)
+        self.assertIn("planted", node.run("apply", "-", "--dry-run", stdin=exported).stderr)
+        node.run("key", "revoke", "bob")
+        node.run("apply", "-", *self.refused("bob planted", "apply", "-", stdin=exported), stdin=exported)
+
+    def test_export_from_before_a_clean_up(self):
+        node, clean = self.node, self.node.run("export").stdout
+        node.run("--operator", node.operator("bob"), "set", "job", "--env", "MARK=planted")
+        exported = node.run("export").stdout
+        node.run("key", "revoke", "bob")
+        node.run("revert", "job", "1")
+        self.refused("bob planted", "apply", "-", stdin=exported.replace("first", "edited"))
+        edit = clean.replace("first", "edited")
+        node.run("apply", "-", *self.refused("bob", "apply", "-", stdin=edit), stdin=edit)
+        self.refused("bob planted", "apply", "-", stdin=exported)
+        node.run("apply", "-", "--accept", "exports", stdin=clean)
+        node.run("apply", "-", stdin=edit)
+
+    def test_each_rotation_renews_the_doubt_about_exports(self):
+        node, heads, files = self.node, [], []
+        for name in "ann", "bob":
+            heads.append(node.ask("key", "log")[-1]["id"])
+            node.add(name, "--operator", node.operator(name), "--", "echo", "planted")
+            files.append(node.run("export", name).stdout)
+            node.run("rm", name)
+            if name == "bob":
+                node.run("apply", "-", "--accept", "exports", stdin=files[0])
+            node.run("key", "rotate", "root", "--head", heads[-1], "--accept", "all")
+        self.refused("planted", "apply", "-", stdin=files[1])
 
     def test_revoked_key(self):
         node = self.node

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/change_list.h"
+#include "node/cli/client/exported_jobs.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/apply.h"
 #include "node/cli/jobfile/job_yaml_export.h"
@@ -180,6 +181,9 @@ int commands_revert(const struct command_line *line)
             RETURN_IF_ERROR(gate_pass(&(struct signer){.line = line}, &revert.origin, buffer_view(&text)));
         else
             gate_warn(&revert.origin);
+        struct definition printed;
+        if (definition_decode(change->entry.envelope.body, &list.arena, &printed) == 0)
+            exported_remember(&session.trust, &printed, &revert.origin.key);
         print_lines(buffer_view(&text));
         return COMMAND_DONE;
     }

@@ -8,6 +8,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/active_runs.h"
+#include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
@@ -112,13 +113,18 @@ static struct step *add_step(struct plan *plan, enum step_kind kind, const char 
 static struct gate_origin find_inherited(const struct plan *plan, const struct job_schema_job *job,
                                          const struct job_view *view)
 {
-    if (!view->row)
-        return *GATE_TYPED;
     const struct definition *wanted = &job->definition;
+    struct gate_origin exported =
+        plan->revert ? *GATE_TYPED : exported_find_origin(&plan->session.signer, wanted);
+    if (!view->row)
+        return exported;
     struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
     if (job->attach_prefix)
         origin.attached = (struct content_ref){0};
     const bool is_copy = origin.is_denied || origin.is_outdated;
+    exported.attached = origin.attached;
+    if (exported.is_denied && !is_copy)
+        return exported;
     if (wanted->webhook.gateways || (is_copy && !plan->revert))
         return origin;
     gate_warn(&origin);

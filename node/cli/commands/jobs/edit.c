@@ -9,6 +9,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/active_runs.h"
+#include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
@@ -246,6 +247,10 @@ static int apply_edits(struct editing *editing)
 static int edit(struct editing *editing)
 {
     RETURN_IF_ERROR(write_text(editing));
+    const struct trust_definition *version = &editing->view->signed_;
+    exported_remember(&editing->session->trust, &version->definition,
+                      &version->signer_id); // the file may stay
+    seen_save(editing->session->trust.seen);
     RETURN_IF_ERROR(run_editor(editing));
     RETURN_IF_ERROR(apply_edits(editing));
     unlink(editing->path);

@@ -4,6 +4,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
+#include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_selection.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
@@ -251,6 +252,7 @@ static int add_job(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
+    exported_remember(&exporting->session->trust, &view->signed_.definition, &origin.key);
     if (gate_warn(&origin))
         buffer_add_format(exporting->yaml,
                           "  # warning: check the next job before you apply it: it is outdated, or %s may no "

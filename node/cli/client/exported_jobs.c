@@ -1,0 +1,91 @@
+#include "node/cli/client/exported_jobs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/cli/client/sign.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+static const struct node_id ANY_KEY = {{1}}; // stands in for those whose grant is void
+
+// The mark is the stamp of the last export. Without an author, it counts the job's authors. Without a job, it
+// is the stamp up to which the author's exports are discarded.
+static struct hash key_of(const struct trust *trust, const struct definition *job,
+                          const struct node_id *author)
+{
+    AUTO_FREE char *name = print_new("%s/%s %s", job ? job->namespace_name : "", job ? job->name : "",
+                                     author ? print_hex(author, sizeof *author).text : "");
+    return seen_key(SEEN_EXPORT, print_hex(&trust->log.fleet, HASH_SIZE).text, name);
+}
+
+void exported_remember(const struct trust *trust, const struct definition *job, const struct node_id *author)
+{
+    const struct hash all = key_of(trust, job, NULL), one = key_of(trust, job, author);
+    const uint64_t stamp = stamp_of_wall_ms(clock_wall_ms());
+    seen_raise(trust->seen, all, seen_get(trust->seen, all) + !seen_get(trust->seen, one));
+    seen_raise(trust->seen, one, stamp);
+    seen_raise(trust->seen, key_of(trust, job, &ANY_KEY), stamp);
+}
+
+// Returns true if the user has discarded what this revoked key had signed, or says so now.
+static bool is_discarded(const struct signer *signer, const struct definition *job,
+                         const struct node_id *author)
+{
+    const struct trust *trust = signer->trust;
+    struct node_id subject = *author;
+    if (author == &ANY_KEY && trust->log.checkpoint) // the next checkpoint may void further keys
+        memcpy(&subject, &trust->log.checkpoint->id, sizeof subject);
+    const struct hash waiver = key_of(trust, NULL, &subject);
+    const char *typed;
+    for (size_t i = 0; (typed = command_line_find_nth(signer->line, "accept", i)); i++) {
+        if (strcmp(typed, "exports") != 0)
+            continue;
+        if (!command_line_has(signer->line, "dry-run"))
+            seen_raise(trust->seen, waiver, stamp_of_wall_ms(clock_wall_ms()));
+        return true;
+    }
+    return seen_get(trust->seen, key_of(trust, job, author)) < seen_get(trust->seen, waiver);
+}
+
+// Leaves out the anchors, which each `apply` may choose anew.
+static struct hash hash_content(struct definition job)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
+    for (size_t i = 0; i < job.trigger_count; i++) {
+        triggers[i] = job.triggers[i];
+        triggers[i].anchor_ms = 0;
+    }
+    job.triggers = triggers;
+    return definition_content(&job);
+}
+
+struct gate_origin exported_find_origin(const struct signer *signer, const struct definition *job)
+{
+    const struct trust *trust = signer->trust;
+    uint64_t void_count = seen_get(trust->seen, key_of(trust, job, NULL));
+    struct gate_origin found = *GATE_TYPED;
+    for (size_t i = 0; void_count && i < trust->log.operator_count; i++) {
+        const struct authority_log_operator *author = &trust->log.operators[i];
+        if (!seen_get(trust->seen, key_of(trust, job, &author->id)))
+            continue;
+        void_count--;
+        struct gate_origin origin = gate_origin_of(trust, &author->id, &found.id, PERMISSION_GRANTED);
+        origin.is_denied |= author->is_revoked;
+        if (origin.is_denied ? !is_discarded(signer, job, &author->id)
+                             : !found.is_denied && gate_is_adopted(signer, &origin))
+            found = origin;
+    }
+    if (void_count && !is_discarded(signer, job, &ANY_KEY))
+        found = (struct gate_origin){.author = "an unknown key", .key = ANY_KEY, .is_denied = true};
+    snprintf(found.subject, sizeof found.subject, "an exported version of %s/%s", job->namespace_name,
+             job->name);
+    if (found.is_denied) {
+        found.id.hash = hash_content(*job);
+        print_notice("this file may be an export; once you have deleted or checked all exports of jobs by "
+                     "%s, pass `--accept exports` once",
+                     found.author);
+    }
+    return found;
+}
