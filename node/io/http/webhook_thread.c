@@ -333,19 +333,34 @@ static const char *ensure_listener(struct webhook_thread *thread, const struct w
     return uv_strerror(spare->error);
 }
 
-// Leaves most descriptors to the rest of the process, however many ports are open.
+static bool serves_unrestricted(const struct listener *listener, const struct endpoints *all)
+{
+    for (size_t i = 0; listener->state == LISTENER_OPEN && i < all->count; i++)
+        if (all->items[i].owner.class == SHARE_UNRESTRICTED && serves(listener, &all->items[i]))
+            return true;
+    return false;
+}
+
+// Leaves most descriptors to the rest of the process, however many ports are open. The ports of restricted
+// keys take nothing from the others.
 static void share_connections(struct webhook_thread *thread)
 {
     struct rlimit files = {0};
-    size_t open_count = 0;
+    size_t open_count = 0, unrestricted_count = 0;
     (void)getrlimit(RLIMIT_NOFILE, &files);
-    for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
+    for (size_t i = 0; i < LISTENER_COUNT_MAX; i++) {
         open_count += thread->listeners[i].state == LISTENER_OPEN;
+        unrestricted_count += serves_unrestricted(&thread->listeners[i], &thread->endpoints);
+    }
     for (size_t i = 0; open_count && i < LISTENER_COUNT_MAX; i++) {
         struct http *http = &thread->listeners[i].http;
+        const size_t divisor =
+            unrestricted_count && serves_unrestricted(&thread->listeners[i], &thread->endpoints)
+                ? unrestricted_count
+                : open_count;
         http->client_count_max =
-            (size_t)MIN_OF(files.rlim_cur / 8, (rlim_t)CLIENT_COUNT_MAX - 1) / open_count + 1;
-        http->bodies_size_max = BODIES_SIZE_MAX / open_count;
+            (size_t)MIN_OF(files.rlim_cur / 8, (rlim_t)CLIENT_COUNT_MAX - 1) / divisor + 1;
+        http->bodies_size_max = BODIES_SIZE_MAX / divisor;
         http->body_size_max = LIMIT_PAYLOAD_SIZE_MAX;
         http->is_shared = count_served(&thread->listeners[i], &thread->endpoints) > 1;
     }

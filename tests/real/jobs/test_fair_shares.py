@@ -1,6 +1,9 @@
 # test_fair_shares.py - whoever fills a shared table is refused and named, and the others go on.
 import os
+import select
+import socket
 import time
+import urllib.parse
 
 import control
 import fleet
@@ -293,6 +296,12 @@ class Shares(fleet_case.FleetCase):
         self.node.add("own", "--", "true")
         for url in urls[0], self.node.run("hook", "add", "own").stdout.strip():
             self.assertEqual(post(url)[0], 202)
+        own = urllib.parse.urlsplit(url)
+        slow = [self.enterContext(socket.create_connection((own.hostname, own.port))) for _ in range(60)]
+        for connection in slow:
+            connection.send(b"P")
+        self.assertEqual(post(url)[0], 202)
+        self.assertFalse(select.select(slow, [], [], 0)[0], "a connection to the owner's port had to give way")
         self.node.run("rm", "lab/j1")
         fleet.wait_until(lambda: post(urls[-1])[0] == 202, 30, "the refused port opens")
         self.assertIn("loses its webhook", self.node.run("key", "revoke", "guest", "--adopt").stderr)
