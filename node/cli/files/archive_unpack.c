@@ -99,7 +99,7 @@ static bool expect(struct archive_unpacker *unpacker, enum unpacker_state state,
 static bool is_planted(const struct level *level, int fd)
 {
     struct stat status;
-    return fstat(fd, &status) != 0 || safe_path_is_planted(level->fd, &status);
+    return fstat(fd, &status) != 0 || safe_path_is_planted_at(level->fd, fd, &status);
 }
 
 static void note_delivered(struct archive_target *target, int fd)

@@ -71,11 +71,13 @@ static int inherit_attributes(const struct file_install *file, bool is_acl)
 static int set_permissions(const struct file_install *file)
 {
     const int fd = file->new_fd;
-    const bool inherits = file->old_fd >= 0;
+    const bool inherits = file->old_fd >= 0 && !safe_path_is_drop_folder(file->folder);
     struct stat created; // with the umask, or the folder's default ACL
     if (fstat(fd, &created) != 0)
         return -errno;
     mode_t mode = inherits ? file->old.st_mode & 0777 : file->source_mode & created.st_mode;
+    if (file->old_fd >= 0 && !inherits) // a file that may have been moved in can only narrow the mode
+        mode = file->source_mode & (file->old.st_mode | S_IRWXU) & 0755;
     if (inherits && fchown(fd, file->old.st_uid, file->old.st_gid) != 0 &&
         fchown(fd, (uid_t)-1, file->old.st_gid) != 0 && !file->options->has_group)
         mode &= ~(mode_t)S_IRWXG | mode << 3; // the new group gains no rights

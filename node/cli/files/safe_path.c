@@ -53,6 +53,17 @@ bool safe_path_is_planted(int folder, const struct stat *entry)
     return parent.st_mode & (S_ISVTX | S_IWOTH) && (is_hard_link || entry->st_uid != parent.st_uid);
 }
 
+bool safe_path_is_planted_at(int folder, int fd, const struct stat *entry)
+{
+    if (safe_path_is_planted(folder, entry))
+        return true;
+    if (!S_ISDIR(entry->st_mode) || entry->st_mode & S_ISVTX || !(entry->st_mode & (S_IWGRP | S_IWOTH)) ||
+        !safe_path_is_drop_folder(folder))
+        return false;
+    return is_shared(entry) ||
+           getxattr(print_format("/proc/self/fd/%d", fd).text, "system.posix_acl_access", NULL, 0) > 0;
+}
+
 bool safe_path_is_drop_folder(int folder)
 {
     struct stat status;
@@ -182,7 +193,7 @@ static bool step(struct safe_path *path, bool follows)
     path->is_exposed |= is_movable(&parent, &status);
     if (S_ISLNK(status.st_mode))
         return !follows || follow(path, fd, &status);
-    if (path->use >= SAFE_PATH_WRITE && safe_path_is_planted(path->folder, &status))
+    if (path->use >= SAFE_PATH_WRITE && safe_path_is_planted_at(path->folder, fd, &status))
         return refuse(path, SAFE_PATH_PLANTED);
     return !S_ISDIR(status.st_mode) || enter(path, fd, ".");
 }

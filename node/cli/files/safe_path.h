@@ -58,6 +58,9 @@ int safe_path_distrust_link(int folder, const char *name) WARN_UNUSED;
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this
 // user, root, nor the folder's owner.
 bool safe_path_is_planted(int folder, const struct stat *entry);
+// The same for an entry that is open as `fd`, or if it is a folder that others could move into a drop folder
+// and in which they can replace files.
+bool safe_path_is_planted_at(int folder, int fd, const struct stat *entry);
 // Returns true if others can add entries to `folder` but not rename this user's, as in /tmp. An entry's owner
 // proves nothing there, because it may have been moved in.
 bool safe_path_is_drop_folder(int folder);

@@ -175,6 +175,12 @@ class FileTrust(fleet_case.FleetCase):
             self.assertIn("not those of your last upload", self.sh("katydid set j --attach src", 1))
             self.sh("katydid set j --attach src --exclude private --unset attach-ignored")
 
+    def test_cp_trusts_nothing_that_others_could_move_into_a_drop_folder(self):
+        self.sh("mkdir -m 1777 tmp; mkdir -m 777 tmp/d; install -m 666 /dev/null tmp/f; chmod 700 f; katydid cp $U f a:$PWD/tmp/")
+        self.assertEqual((self.here / "tmp/f").stat().st_mode & 0o777, 0o700)
+        for operands in "f a:$PWD/tmp/d/", "src/d a:$PWD/tmp/":
+            self.assertIn("another user", self.sh(f"katydid cp $U {operands}", 1))
+
     def hold_up(self, count, *user):
         """Starts jobs whose helpers hang: each finds a pipe that its job has put in place of the index of its files."""
         for number in range(count):
