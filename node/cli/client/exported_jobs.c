@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/output/print.h"
@@ -29,7 +30,13 @@ void exported_remember(const struct trust *trust, const struct definition *job, 
     seen_raise(trust->seen, key_of(trust, job, &ANY_KEY), stamp);
 }
 
-// Returns true if the user has discarded what this revoked key had signed, or says so now.
+bool exported_is_foreign(const struct signer *signer, const struct trust_definition *version)
+{
+    return gate_is_adopted(signer, &(struct gate_origin){.key = version->signer_id}) &&
+           seen_get(signer->trust->seen, key_of(signer->trust, &version->definition, &version->signer_id));
+}
+
+// Returns true if the user has discarded what this key had signed, or says so now.
 static bool is_discarded(const struct signer *signer, const struct definition *job,
                          const struct node_id *author)
 {
@@ -37,6 +44,8 @@ static bool is_discarded(const struct signer *signer, const struct definition *j
     struct node_id subject = *author;
     if (author == &ANY_KEY && trust->log.checkpoint) // the next checkpoint may void further keys
         memcpy(&subject, &trust->log.checkpoint->id, sizeof subject);
+    const struct authority_log_operator *holder = authority_log_find_operator(&trust->log, author);
+    subject.b[0] ^= holder && holder->is_revoked; // a revocation asks again
     const struct hash waiver = key_of(trust, NULL, &subject);
     const char *typed;
     for (size_t i = 0; (typed = command_line_find_nth(signer->line, "accept", i)); i++) {
@@ -73,15 +82,17 @@ struct gate_origin exported_find_origin(const struct signer *signer, const struc
         void_count--;
         struct gate_origin origin = gate_origin_of(trust, &author->id, &found.id, PERMISSION_GRANTED);
         origin.is_denied |= author->is_revoked;
-        if (origin.is_denied ? !is_discarded(signer, job, &author->id)
-                             : !found.is_denied && gate_is_adopted(signer, &origin))
+        origin.is_restricted = !origin.is_denied && gate_is_adopted(signer, &origin) &&
+                               share_owner_of_key(&trust->log, &author->id).class != SHARE_UNRESTRICTED;
+        if (gate_has_doubt(&origin) ? !is_discarded(signer, job, &author->id)
+                                    : !gate_has_doubt(&found) && gate_is_adopted(signer, &origin))
             found = origin;
     }
     if (void_count && !is_discarded(signer, job, &ANY_KEY))
         found = (struct gate_origin){.author = "an unknown key", .key = ANY_KEY, .is_denied = true};
     snprintf(found.subject, sizeof found.subject, "an exported version of %s/%s", job->namespace_name,
              job->name);
-    if (found.is_denied) {
+    if (gate_has_doubt(&found)) {
         found.id.hash = hash_content(*job);
         print_notice("this file may be an export; once you have deleted or checked all exports of jobs by "
                      "%s, pass `--accept exports` once",

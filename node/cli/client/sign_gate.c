@@ -73,7 +73,7 @@ bool gate_is_adopted(const struct signer *signer, const struct gate_origin *orig
 
 bool gate_has_doubt(const struct gate_origin *origin)
 {
-    return origin->is_denied || origin->is_outdated || origin->is_unproven;
+    return origin->is_denied || origin->is_outdated || origin->is_unproven || origin->is_restricted;
 }
 
 bool gate_warn(const struct gate_origin *origin)
@@ -86,6 +86,9 @@ bool gate_warn(const struct gate_origin *origin)
                      origin->author);
     if (origin->is_unproven)
         print_notice("warning: the agent chose %s, by %s, which may not be the one that you mean",
+                     origin->subject, origin->author);
+    if (origin->is_restricted)
+        print_notice("warning: %s is by %s, whose limits and revocation would no longer apply to it",
                      origin->subject, origin->author);
     return gate_has_doubt(origin);
 }

@@ -10,9 +10,12 @@
 #include <unistd.h>
 
 #include "node/cli/files/safe_path.h"
+#include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_keys.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
 
@@ -391,4 +394,26 @@ void job_set_warn_of_groups(const struct job_set *set)
             (!warned || compare_group_names(warned, jobs[i])) && warn_of_pair(jobs[i - 1], jobs[i]))
             warned = jobs[i];
     free(jobs);
+}
+
+bool job_set_add_exported(struct job_set *set, const struct definition *job, struct job_file_error *ret_error)
+{
+    const struct job_schema_context context = {.user = "", .now_ms = clock_wall_ms()};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    char name[NAME_JOB_SIZE];
+    name_join_job(job->namespace_name, job->name, name);
+    buffer_add_text(&yaml, "katydid: 1\njobs:\n");
+    job_yaml_print_brief(job, name_short_job(name), &yaml);
+    return job_set_add(set, buffer_view(&yaml), &context, ret_error);
+}
+
+bool job_set_is_export_of(const struct definition *wanted, const struct definition *job)
+{
+    CLEANUP(job_set_deinit) struct job_set set = {0};
+    struct job_file_error error;
+    if (!job_set_add_exported(&set, job, &error) || set.job_count != 1)
+        return false;
+    job_change_keep_anchors(set.jobs, job);
+    set.jobs->definition.webhook = wanted->webhook; // no file says that
+    return job_yaml_is_same(wanted, &set.jobs->definition);
 }

@@ -19,6 +19,12 @@ void job_set_deinit(struct job_set *set); // safe on a zeroed struct
 // context collects errors, only one that ends the reading is a failure.
 bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema_context *context,
                  struct job_file_error *ret_error) WARN_UNUSED;
+// The same for the text that `export` prints for `job`.
+bool job_set_add_exported(struct job_set *set, const struct definition *job,
+                          struct job_file_error *ret_error) WARN_UNUSED;
+// Returns true if `wanted` is what an unedited export of `job` reads as. A crafted record can differ from
+// that.
+bool job_set_is_export_of(const struct definition *wanted, const struct definition *job);
 // Adds the jobs of a file, or of stdin for "-". Returns a command_status and prints errors to stderr.
 int job_set_add_file(struct job_set *set, const char *path,
                      const struct job_schema_context *context) WARN_UNUSED;

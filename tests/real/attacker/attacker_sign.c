@@ -68,6 +68,11 @@ static struct definition definition_of(char **words)
         definition.trigger_count = 0;
         definition.time_limit_ms = 60000;
     }
+    static const struct definition_pair UNSORTED[] = {{"B", "1"}, {"A", "1"}};
+    if (getenv("ATTACKER_UNSORTED_VARIABLES")) {
+        definition.environment = UNSORTED;
+        definition.environment_count = COUNT_OF(UNSORTED);
+    }
     static const char *const LABELS[] = {"marker"};
     if (getenv("ATTACKER_PATH_WITHOUT_CONTENT")) // no job file can say this
         definition.files = (struct definition_files){.sources = LABELS, .source_count = 1};

@@ -78,7 +78,8 @@ class Gate(fleet_case.FleetCase):
         for command in commands[:2]:
             node.run("--operator", key, "set", "lab/x", "--attach", file, "--note", command[0])
             pathlib.Path(jobs, "all.yaml").write_text(node.run("export").stdout)
-            self.assertRegex(node.run(*command).stderr, "(?s)lab/x, by bob; your key signs this:.*planted")
+            accept = self.refused("bob planted", *command) if command[0] == "apply" else []
+            self.assertRegex(node.run(*command, *accept).stderr, "(?s)lab/x, by bob; your key signs this:.*planted")
         self.assertNotIn("planted", node.run("set", "lab/x", "--note", "own").stderr)
 
     def test_export_of_a_job_that_its_author_has_removed(self):
@@ -170,9 +171,13 @@ class Gate(fleet_case.FleetCase):
         key, path = self.node.operator("guest", "--namespace", "lab", *fleet.USER), self.fleet.path("record")
         number = str(self.node.status()["authority_number"])
         for words in ["sign", path, key, "own", number, "lab/odd", fleet.LOGIN, "true"], ["put", self.node.directory, path]:
-            subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, "ATTACKER_PATH_WITHOUT_CONTENT": "1"}, timeout=120, check=True)
+            subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, "ATTACKER_PATH_WITHOUT_CONTENT": "1",
+                                                          "ATTACKER_UNSORTED_VARIABLES": "1"}, timeout=120, check=True)
         self.node.run("apply", "-", stdin=self.node.run("export").stdout)
         self.assertEqual(self.node.ask("show", "lab/odd")["definition"]["by"], "guest")
+        exported = self.node.run("export").stdout
+        self.node.run("--operator", key, "set", "lab/odd", "--note", "later")
+        self.refused("guest limits", "apply", "-", stdin=exported)
 
     def test_hidden_revocation(self):
         self.node.run("--operator", self.node.operator("bob"), "set", "job", "--env", "MARK=planted")

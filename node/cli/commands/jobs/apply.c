@@ -123,7 +123,7 @@ static struct gate_origin find_inherited(const struct plan *plan, const struct j
         origin.attached = (struct content_ref){0};
     const bool is_copy = origin.is_denied || origin.is_outdated;
     exported.attached = origin.attached;
-    if (exported.is_denied && !is_copy)
+    if (gate_has_doubt(&exported) && !is_copy)
         return exported;
     if (wanted->webhook.gateways || (is_copy && !plan->revert))
         return origin;
@@ -252,6 +252,8 @@ static int plan_job(void *context, const struct job_view *view)
                           view->signed_.permission == PERMISSION_GRANTED &&
                           !sign_has_higher_version(&plan->session.signer, base);
     bool is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
+    is_same = is_same || (may_stay && exported_is_foreign(&plan->session.signer, &view->signed_) &&
+                          job_set_is_export_of(definition, base));
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
         RETURN_IF_ERROR(nodes_fit_pin(&plan->session, &job->definition));

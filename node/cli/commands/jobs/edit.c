@@ -139,7 +139,9 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
     bool is_same = !editing->base.repeats_release && before->permission == PERMISSION_GRANTED &&
                    !sign_has_higher_version(&editing->session->signer, &before->definition) &&
                    (job_change_is_none(definition, &before->definition) ||
-                    job_yaml_is_same(definition, &before->definition));
+                    job_yaml_is_same(definition, &before->definition) ||
+                    (exported_is_foreign(&editing->session->signer, before) &&
+                     job_set_is_export_of(definition, &before->definition)));
     if (is_same) {
         print_result(editing, &before->definition, false);
         rollout_view_notice_rejected(editing->view);

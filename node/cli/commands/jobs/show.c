@@ -225,13 +225,9 @@ static int check_readable(const struct trust *trust, const struct job_view *view
     const struct scope *scope = permission_find_scope(&trust->log, &view->signed_.signer_id);
     if (scope && !scope_limits_jobs(scope))
         return COMMAND_DONE;
-    const struct job_schema_context context = {.user = "", .now_ms = clock_wall_ms()};
     CLEANUP(job_set_deinit) struct job_set set = {0};
-    CLEANUP(buffer_deinit) struct buffer yaml = {0};
     struct job_file_error error;
-    buffer_add_text(&yaml, "katydid: 1\njobs:\n");
-    job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), &yaml);
-    return job_set_add(&set, buffer_view(&yaml), &context, &error)
+    return job_set_add_exported(&set, &view->signed_.definition, &error)
                ? COMMAND_DONE
                : print_failure("job %s is not valid in a job file: %s", name_short_job(view->job),
                                error.text);
