@@ -38,6 +38,8 @@ enum seen_kind { // the numbers are part of the file's format
     // count when they last came into use.
     SEEN_EXCLUDES = 19,
     SEEN_EXPORT = 20, // see exported_jobs.h
+    SEEN_NODE_FOLDER =
+        21, // by a real path and the node whose subfolder a download has made there; the mark is 1
 };
 
 struct seen_versions;

@@ -141,8 +141,7 @@ int attachments_check_kept(const struct job_schema_job *job, const struct defini
         return COMMAND_DONE;
     if (files->keeps_ignored != base->files.keeps_ignored ||
         !are_equal(files->excludes, files->exclude_count, base->files.excludes, base->files.exclude_count))
-        return refuse(files,
-                      "to change what is left out, give --attach again, or remove `content` from `attach`");
+        return refuse(files, "to change what is left out, give --attach again");
     return are_equal(files->sources, files->source_count, base->files.sources, base->files.source_count)
                ? COMMAND_DONE
                : refuse(files, "`content` names the old files; remove it from `attach` to read the paths");

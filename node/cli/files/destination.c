@@ -1,5 +1,6 @@
 #include "node/cli/files/destination.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -133,6 +134,50 @@ static int check_download(const struct download *download, const char *path)
                          content_stream_explain(download->stream.client, download->outcome));
 }
 
+static bool holds_only_nodes(const struct session *session, const char *path)
+{
+    DIR *folder = opendir(path);
+    if (!folder)
+        return false;
+    bool is_plain = true;
+    for (const struct dirent *entry; is_plain && (entry = readdir(folder));)
+        is_plain = name_is_listed(entry->d_name, ".,..") ||
+                   directory_next_named(&session->directory, entry->d_name, NULL);
+    closedir(folder);
+    return is_plain;
+}
+
+// Whoever holds an invite token chooses a node's name, which must not select one of the user's folders. In
+// the home folder, even a new one such as `bin` has a meaning.
+static int check_subfolder(const struct destination *destination, const struct session *session)
+{
+    const char *name = destination->subfolder, *variable = getenv("HOME");
+    if (!name || !directory_next_named(&session->directory, name, NULL))
+        return COMMAND_DONE;
+    AUTO_FREE char *path = realpath(destination->path, NULL);
+    AUTO_FREE char *home = variable ? realpath(variable, NULL) : NULL;
+    AUTO_FREE char *folder = print_new("%s/%s", destination->path, name);
+    if (!path)
+        return COMMAND_DONE;
+    const bool is_doubtful = file_exists(AT_FDCWD, folder) || (home && strcmp(path, home) == 0);
+    if (!is_doubtful || seen_get(session->trust.seen, seen_key(SEEN_NODE_FOLDER, path, name)) ||
+        holds_only_nodes(session, path))
+        return COMMAND_DONE;
+    return print_failure("the files of node %s would go among your own in %s; name a new folder, or one that "
+                         "holds only the folders of nodes",
+                         name, path);
+}
+
+static void remember_subfolder(const struct destination *destination, const struct session *session)
+{
+    const char *name = destination->subfolder;
+    if (!name || destination->target.options.is_dry || !directory_next_named(&session->directory, name, NULL))
+        return;
+    AUTO_FREE char *path = realpath(destination->path, NULL);
+    if (path)
+        seen_raise(session->trust.seen, seen_key(SEEN_NODE_FOLDER, path, name), 1);
+}
+
 int destination_download(struct destination *destination, struct session *session,
                          const struct control_run *run)
 {
@@ -154,9 +199,11 @@ int destination_download(struct destination *destination, struct session *sessio
     if (destination->literal)
         produce_download(&download, add_to_start, &start);
     RETURN_IF_ERROR(check_download(&download, destination->path));
+    RETURN_IF_ERROR(check_subfolder(destination, session));
     RETURN_IF_ERROR(
         place_open(&place, destination,
                    destination->literal && !archive_starts_with(buffer_view(&start), destination->literal)));
+    remember_subfolder(destination, session);
     place.target.expected = &destination->expected;
     // A copy in the agent's store arrives faster and can be resumed, but is not needed.
     download.outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX

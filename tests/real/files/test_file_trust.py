@@ -181,6 +181,13 @@ class FileTrust(fleet_case.FleetCase):
         for operands in "f a:$PWD/tmp/d/", "src/d a:$PWD/tmp/":
             self.assertIn("another user", self.sh(f"katydid cp $U {operands}", 1))
 
+    def test_the_name_of_a_node_selects_no_folder_of_the_user(self):
+        self.fleet.join("b", self.a)
+        self.sh("mkdir -p a old/a; katydid add j $U --spread all --collect $PWD/f -- true; katydid run j --wait")
+        for command in "katydid cp $U :$PWD/f .", "katydid fetch j .", "HOME=$PWD/src katydid cp $U :$PWD/f src":
+            self.assertIn("among your own", self.sh(command, 1))
+        self.sh("rmdir a; for to in . . old; do katydid cp $U :$PWD/f $to; cmp f $to/a/f; done")
+
     def hold_up(self, count, *user):
         """Starts jobs whose helpers hang: each finds a pipe that its job has put in place of the index of its files."""
         for number in range(count):
