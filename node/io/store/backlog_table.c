@@ -2,7 +2,7 @@
 
 #include "node/io/store/database.h"
 #include "node/io/store/delivery_table.h"
-#include "node/io/store/schema.h"
+#include "node/io/store/pinned_items.h"
 #include "node/ledger/backlog_row.h"
 #include "node/ledger/run_kind.h"
 
@@ -50,11 +50,10 @@ int backlog_table_settle(struct database *database, const struct series *outcome
 // An item takes about 300 bytes with its indexes, and its part of a record.
 static int read_pinned(struct result_set *set)
 {
-    static const char sql[] = "SELECT SUM(300 + length(l.envelope) / (SELECT MAX(position) + 1 FROM item "
-                              "WHERE ledger = l.row)), job FROM item i CROSS JOIN ledger l ON l.row = "
-                              "i.ledger WHERE +cause IN (SELECT "
-                              "id FROM record WHERE kind = 80) OR NOT " SCHEMA_IS_NUMBERED_TASK
-                              " AND +cause IN (" SCHEMA_CAUSES ") GROUP BY job";
+    static const char sql[] =
+        "SELECT SUM(300 + (SELECT length(envelope) FROM ledger WHERE row = i.ledger) / (SELECT MAX(position) "
+        "+ 1 FROM item "
+        "WHERE ledger = i.ledger)), job FROM item i WHERE " PINNED_ITEM("TRUE") " GROUP BY job";
     int outcome;
     sqlite3_stmt *rows = database_prepare(set->database, sql, NULL);
     while (database_next(set->database, rows, &outcome)) {

@@ -36,11 +36,12 @@ class ForeignResults(fleet_case.FleetCase):
         one.init()
         one.start("--store-size", "1M")
         guest = ("--operator", one.operator("guest", "--namespace", "lab", *fleet.USER))
-        one.add("on-failure", "--after", "*", "--outcome", "not-ok", "--", "sleep", "999")
+        one.add("on-failure", "--after", "*", "--outcome", "not-ok", "--event", "go", "--", "sleep", "999")
         one.run(*guest, "apply", *fleet.USER, "-", stdin="katydid: 1\nnamespace: lab\njobs:\n" + "".join(
             f"  f{number}: {{every: 1s, run: ['false']}}\n" for number in range(30)))
         fleet.wait_until(lambda: one.ended("on-failure", "missed"), 60, "the oldest are given up")
         self.assertRegex(" ".join(one.status()["problems"]), "on-failure.*waiting runs")
+        one.run("emit", "go")  # the owner has exceeded nothing
 
 
 if __name__ == "__main__":

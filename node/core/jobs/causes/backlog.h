@@ -80,7 +80,7 @@ struct backlogs {
     timer_callback *admit; // examines the backlog whose timer has expired
     void *context;
     struct share_accounts shares;              // see backlog_share.h
-    struct {                                   // the history that events keep on the disk
+    struct {                                   // the history that cannot be pruned
         struct share_accounts shares, counted; // of the last query, and of the one in progress
         bool is_counting;
         struct timeout timer;

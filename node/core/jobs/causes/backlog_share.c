@@ -20,7 +20,7 @@ enum {
     LANE_COUNT_MAX = 4096,    // each examination of a job visits all of its lanes
     RECOUNT_MS = 10 * 1000,
     REPORT_MS = 60 * 1000,
-    PINNED_RECOUNT_MS = 5 * 60 * 1000, // events expire without notice, but the query reads the whole history
+    PINNED_RECOUNT_MS = 5 * 60 * 1000, // pins end without notice, but the query reads the whole history
 };
 
 static enum backlog_trust judge(const struct backlogs *backlogs, const struct job *job,
@@ -46,10 +46,15 @@ bool backlog_share_is_foreign(const struct backlogs *backlogs, const struct job 
     return lane->trust == BACKLOG_FOREIGN;
 }
 
+static bool has_limits(const struct backlogs *backlogs, const struct node_id *key)
+{
+    const struct scope *scope = permission_find_scope(&backlogs->jobs->self->authority, key);
+    return scope && scope_trigger_limit(scope);
+}
+
 static bool is_limited(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
 {
-    const struct scope *scope = permission_find_scope(&backlogs->jobs->self->authority, &job->spec.signer);
-    return scope && scope_trigger_limit(scope) &&
+    return has_limits(backlogs, &job->spec.signer) &&
            (row->kind == BACKLOG_EVENT || row->kind == BACKLOG_MEMBER || row->kind == BACKLOG_UPSTREAM);
 }
 
@@ -81,8 +86,9 @@ static bool fills(const struct share_accounts *accounts, const struct node_id *k
            share_is_used_up(accounts, key, (struct share_amount){.bytes = budget_bytes});
 }
 
-bool backlog_share_has_pinned(const struct backlogs *backlogs, const struct node_id *key, const char *job,
-                              enum backlog_share_level level)
+// `job` is a full name, or NULL for the key's removed and one-off jobs alone.
+static bool has_pinned(const struct backlogs *backlogs, const struct node_id *key, const char *job,
+                       enum backlog_share_level level)
 {
     return backlogs->pinned.shares.count &&
            fills(&backlogs->pinned.shares, key,
@@ -90,13 +96,44 @@ bool backlog_share_has_pinned(const struct backlogs *backlogs, const struct node
                  backlogs->jobs->self->store_space.size_max_bytes / 16 * level * 4);
 }
 
-bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const struct job *job,
-                           enum backlog_share_level level)
+static bool reaches(const struct backlogs *backlogs, const struct job *job, enum backlog_share_level level)
 {
+    const struct node_id *key = &job->spec.signer;
     const uint64_t budget_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16 * level;
-    if (job && job->backlog && fills(&backlogs->shares, key, job->backlog->charge.used.bytes, budget_bytes))
+    if (job->backlog && fills(&backlogs->shares, key, job->backlog->charge.used.bytes, budget_bytes))
         return true;
-    return backlog_share_has_pinned(backlogs, key, job ? job->name : NULL, level);
+    return has_pinned(backlogs, key, job->name, level) && has_limits(backlogs, key);
+}
+
+bool backlog_share_job_is_full(const struct backlogs *backlogs, const struct job *job)
+{
+    return reaches(backlogs, job, BACKLOG_SHARE_USED_UP) ||
+           has_pinned(backlogs, &job->spec.signer, job->name, BACKLOG_SHARE_USED_UP);
+}
+
+bool backlog_share_key_is_full(const struct backlogs *backlogs, const struct node_id *key)
+{
+    return has_pinned(backlogs, key, NULL, BACKLOG_SHARE_USED_UP) && has_limits(backlogs, key);
+}
+
+bool backlog_share_refuses_event(const struct backlogs *backlogs, const struct node_id *key,
+                                 const struct job *listener)
+{
+    return node_id_equal(&listener->spec.signer, key) && reaches(backlogs, listener, BACKLOG_SHARE_USED_UP) &&
+           has_limits(backlogs, key);
+}
+
+bool backlog_share_refuses_request(const struct backlogs *backlogs, const struct node_id *key,
+                                   const struct job *job)
+{
+    return has_pinned(backlogs, &job->spec.signer, job->name, BACKLOG_SHARE_USED_UP) &&
+           has_limits(backlogs, key);
+}
+
+bool backlog_share_suspends(const struct backlogs *backlogs, const struct job *job)
+{
+    return has_pinned(backlogs, &job->spec.signer, job->name, BACKLOG_SHARE_CEILING) &&
+           has_limits(backlogs, &job->spec.signer);
 }
 
 static void set_charge(struct backlogs *backlogs, struct job *job, uint64_t size_bytes)
@@ -137,7 +174,7 @@ bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct back
     if (lane->count + lane->tail_count < 2 || !counts(backlogs, job, lane))
         return false;
     charge_lane(backlogs, job, lane);
-    return backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_EXCEEDED);
+    return reaches(backlogs, job, BACKLOG_SHARE_EXCEEDED);
 }
 
 bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row)
@@ -152,7 +189,7 @@ bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const str
         charge_lane(backlogs, job, lane);
     }
     const bool has_lane = lane || !job->backlog || job->backlog->lane_count < LANE_COUNT_MAX;
-    if (has_lane && !backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_CEILING))
+    if (has_lane && !reaches(backlogs, job, BACKLOG_SHARE_CEILING))
         return false;
     if (self->now_ms >= backlogs->report_ms) {
         struct reason reason = reason_make(REASON_LOG_BACKLOG_FULL);
@@ -214,10 +251,10 @@ static void on_pinned_row(const struct disk_read *read, const struct event_row *
         return;
     const struct share_owner owner = {table_record_signer(job->active ? job->active : job->records),
                                       SHARE_RESTRICTED};
-    const struct scope *scope = permission_find_scope(&self->authority, &owner.id);
-    if (!scope || !scope_trigger_limit(scope))
+    const bool is_itemized = job->active && !transient_is_job(name);
+    if (!is_itemized && !has_limits(backlogs, &owner.id))
         return;
-    const struct share_owner item = item_of(&owner.id, job->active && !transient_is_job(name) ? name : "");
+    const struct share_owner item = item_of(&owner.id, is_itemized ? name : "");
     share_charge(&backlogs->pinned.counted, &owner, amount);
     share_charge(&backlogs->pinned.counted, &item, amount);
 }

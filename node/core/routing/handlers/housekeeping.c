@@ -5,6 +5,7 @@
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/fleet/state/clock_trust.h"
+#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/member_events.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/content/file_keeper.h"
@@ -122,11 +123,12 @@ static void plan_next_visit(struct core *core, struct job *job, uint64_t next_ms
     jobs_rest(&core->jobs, job, MIN_OF(wait_ms, limit_ms), until_ms);
 }
 
-// Returns true if the job's pause has ended, or its signer's key has expired or become valid. No record says
-// so.
+// Returns true if the job's pause has ended, its signer's key has expired or become valid, or it has entered
+// or left the ceiling of its share. No record says so.
 static bool has_expired_terms(const struct core *core, const struct job *job)
 {
     return job->spec.is_signer_expired != jobs_is_grant_invalid(&core->ingest, &job->spec.signer) ||
+           job->spec.is_over_share != backlog_share_suspends(&core->schedule.backlogs, job) ||
            (job->spec.is_paused && !table_job_is_paused(job->row, core->self.wall_ms));
 }
 

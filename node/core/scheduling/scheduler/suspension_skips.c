@@ -1,6 +1,7 @@
 #include "node/core/scheduling/scheduler/suspension_skips.h"
 
 #include "crdt/authority_log.h"
+#include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
@@ -106,6 +107,9 @@ static void find_cause(const struct schedule *schedule, const struct job *job, s
         ret->status = LEDGER_SKIPPED;
         ret->reason = reason_make(REASON_SELF_PAUSED, failed_ms,
                                   jobs_definition(schedule->jobs, job)->pause_after, job->name);
+    } else if (job->spec.is_over_share) {
+        ret->status = LEDGER_SKIPPED;
+        ret->reason = share_explain(&SHARE_BACKLOG, "job", job->name);
     } else if (job->spec.is_per_node && schedule->self->drained && !admission_is_exempt(schedule, job)) {
         ret->status = LEDGER_SKIPPED;
         ret->reason = reason_make(REASON_DRAINED);

@@ -196,13 +196,10 @@ static bool feeds_full_job(struct schedule *schedule, const struct envelope *env
     if (event_record_decode(envelope->body, &arena, &event))
         return false;
     name_join_job(event.namespace_name, event.name, name);
-    NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), name) {
-        const struct job *job = schedule->jobs->by_index[k];
-        if (node_id_equal(&job->spec.signer, &envelope->signer) &&
-            backlog_share_reaches(&schedule->backlogs, &envelope->signer, job, BACKLOG_SHARE_USED_UP))
+    NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), name)
+        if (backlog_share_refuses_event(&schedule->backlogs, &envelope->signer, schedule->jobs->by_index[k]))
             return true;
-    }
-    return backlog_share_reaches(&schedule->backlogs, &envelope->signer, NULL, BACKLOG_SHARE_USED_UP);
+    return backlog_share_key_is_full(&schedule->backlogs, &envelope->signer);
 }
 
 int event_trigger_add(struct schedule *schedule, const struct envelope *envelope, enum ingest_origin origin,
