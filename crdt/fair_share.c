@@ -45,8 +45,7 @@ const struct share_table SHARE_BACKGROUND =
 const struct share_table SHARE_ALERTS =
     TABLE(60, 0, "alerts", "further ones wait; fix or pause its failing jobs"); // an hour
 const struct share_table SHARE_BACKLOG = // the store's size sets its budget
-    TABLE(0, 0,
-          "the disk for waiting runs, the history after them, and the runs of recent events and requests",
+    TABLE(0, 0, "the disk for waiting runs and history that cannot be pruned yet",
           "wait, cancel some, or raise `agent --store-size`");
 const struct share_table SHARE_AUDIT = // the store sets its budget
     TABLE(0, 0, "the history of changes",

@@ -518,7 +518,7 @@ class Shares(fleet_case.FleetCase):
         node.stop()
         node.start("--store-size", "512K")
         self.expect("key guest", "the disk")
-        self.assertIn("recent events", node.run("emit", "lab/go", *self.guest, status=fleet.FAILED).stderr)
+        self.assertIn("cannot be pruned", node.run("emit", "lab/go", *self.guest, status=fleet.FAILED).stderr)
         node.add("lab/calm", "--event", "lab/calm", *other, "--", "true")
         node.run("emit", "lab/calm", *other)
         fleet.wait_until(lambda: node.ended("lab/calm", "ok"), 60, "the other key's job runs")
