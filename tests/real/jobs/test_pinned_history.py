@@ -35,6 +35,16 @@ class PinnedHistory(fleet_case.FleetCase):
         self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--retry", "60", "--retry-delay", "1s", "--busy", "allow", "--", "false")
         self.check_is_suspended("lab/x")
 
+    def test_far_beyond_the_ceiling_no_other_job_of_the_key_adds_to_it(self):
+        self.start("4M")
+        self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--shell", LARGE)
+        for _ in range(150):
+            self.node.run("run", "lab/x", "--wait", *self.guest)
+        self.node.stop()
+        self.node.start("--store-size", "256K")
+        self.node.run("add", "lab/next", *self.guest, *fleet.USER, "--every", "1s", "--", "true")
+        self.check_is_suspended("lab/next")
+
     def test_requests_for_the_job_of_another_key(self):
         self.start("512K")
         self.node.add("lab/x", "--shell", LARGE)

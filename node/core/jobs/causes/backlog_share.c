@@ -86,14 +86,24 @@ static bool fills(const struct share_accounts *accounts, const struct node_id *k
            share_is_used_up(accounts, key, (struct share_amount){.bytes = budget_bytes});
 }
 
-// `job` is a full name, or NULL for the key's removed and one-off jobs alone.
+static uint64_t pinned_budget_bytes(const struct backlogs *backlogs, enum backlog_share_level level)
+{
+    return backlogs->jobs->self->store_space.size_max_bytes / 16 * level * 4;
+}
+
+// `job` is a full name, or NULL for the key's removed and one-off jobs alone. A job's history is pinned some
+// minutes after it was written, so one job after another could overshoot. Twice the ceiling therefore holds
+// back all.
 static bool has_pinned(const struct backlogs *backlogs, const struct node_id *key, const char *job,
                        enum backlog_share_level level)
 {
-    return backlogs->pinned.shares.count &&
-           fills(&backlogs->pinned.shares, key,
-                 pinned_bytes(backlogs, key, "") + (job ? pinned_bytes(backlogs, key, job) : 0),
-                 backlogs->jobs->self->store_space.size_max_bytes / 16 * level * 4);
+    const struct share_accounts *shares = &backlogs->pinned.shares;
+    if (!shares->count)
+        return false;
+    return fills(shares, key, pinned_bytes(backlogs, key, "") + (job ? pinned_bytes(backlogs, key, job) : 0),
+                 pinned_budget_bytes(backlogs, level)) ||
+           (share_used(shares, key).bytes > 2 * pinned_budget_bytes(backlogs, BACKLOG_SHARE_CEILING) &&
+            has_limits(backlogs, key));
 }
 
 static bool reaches(const struct backlogs *backlogs, const struct job *job, enum backlog_share_level level)
@@ -270,8 +280,9 @@ static void on_pinned_done(const struct disk_read *read)
     backlogs->pinned.counted = (struct share_accounts){0};
     backlogs->pinned.is_counting = false;
     for (size_t i = 0; i < backlogs->pinned.shares.count; i++)
-        if (share_is_used_up(&backlogs->pinned.shares, &backlogs->pinned.shares.items[i].owner.id,
-                             (struct share_amount){.bytes = 4 * (self->store_space.size_max_bytes / 16)}))
+        if (share_is_used_up(
+                &backlogs->pinned.shares, &backlogs->pinned.shares.items[i].owner.id,
+                (struct share_amount){.bytes = pinned_budget_bytes(backlogs, BACKLOG_SHARE_USED_UP)}))
             timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + PINNED_RECOUNT_MS,
                         count_pinned, backlogs);
 }
