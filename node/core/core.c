@@ -11,9 +11,9 @@
 #include "node/core/fleet/transport/datagram_peers.h"
 #include "node/core/fleet/transport/discovery.h"
 #include "node/core/fleet/transport/links.h"
-#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/member_events.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/content/content_clients.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/content/file_keeper.h"
@@ -345,7 +345,7 @@ static void store_space_changed(struct core *core, const struct event_store_spac
         event_log_announce(self, EFFECT_WARNING, NULL, NULL,
                            reason_make(REASON_LOG_STORAGE_REPAIRED, space->repaired_ms).packed);
     self->store_space = *space;
-    backlog_share_on_store_space(&core->schedule.backlogs);
+    pinned_share_on_store_space(&core->schedule.backlogs);
 }
 
 static void handle_stored(struct core *core, uint64_t ticket)

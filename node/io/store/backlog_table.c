@@ -51,15 +51,26 @@ int backlog_table_settle(struct database *database, const struct series *outcome
 static int read_pinned(struct result_set *set)
 {
     static const char sql[] =
-        "SELECT SUM(300 + (SELECT length(envelope) FROM ledger WHERE row = i.ledger) / (SELECT MAX(position) "
-        "+ 1 FROM item "
-        "WHERE ledger = i.ledger)), job FROM item i WHERE " PINNED_ITEM("TRUE") " GROUP BY job";
+        "WITH request AS MATERIALIZED (SELECT id, substr(envelope, 3, 16) AS signer FROM record WHERE kind = "
+        "35), "
+        "pinned AS MATERIALIZED (SELECT job, cause, 300 + (SELECT length(envelope) FROM ledger WHERE row = "
+        "i.ledger) / "
+        "(SELECT MAX(position) + 1 FROM item WHERE ledger = i.ledger) AS bytes, "
+        "CASE WHEN " PINNED_IS_CAUSED " THEN 1 END AS is_caused, "
+        "CASE WHEN " PINNED_IS_WAITED_FOR(
+            "TRUE") " THEN 1 END AS is_held FROM item i WHERE is_caused OR is_held) "
+                    "SELECT TOTAL(bytes * is_caused), TOTAL(bytes * is_held), signer, job FROM pinned LEFT "
+                    "JOIN request ON id = cause GROUP BY job, signer";
     int outcome;
     sqlite3_stmt *rows = database_prepare(set->database, sql, NULL);
     while (database_next(set->database, rows, &outcome)) {
         CLEANUP(buffer_deinit) struct buffer list = {0};
-        const struct bytes job = database_column_bytes(rows, 1);
+        const struct bytes job = database_column_bytes(rows, 3);
+        struct node_id signer = {{0}};
+        (void)database_column_id(rows, 2, signer.b, sizeof signer.b);
         buffer_add_u64(&list, (uint64_t)sqlite3_column_int64(rows, 0));
+        buffer_add_u64(&list, (uint64_t)sqlite3_column_int64(rows, 1));
+        buffer_add(&list, signer.b, sizeof signer.b);
         buffer_add(&list, job.data, job.size);
         result_set_emit_list(set, buffer_view(&list));
     }

@@ -34,8 +34,9 @@ static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in PINNED_IS_RUN_RE
     "EXISTS (SELECT 1" SERIES_FROM_ROUNDS                                                                    \
     "run_cause IS iif(i.run_trigger IS NULL, i.cause, i.run_cause) AND job = i.job AND last BETWEEN "        \
     "i.first AND i.last AND cause IN (" SCHEMA_CAUSES "))"
-#define PINNED_ITEM(among)                                                                                   \
-    "(" PINNED_ANSWERS_CAUSE " OR " PINNED_IS_RETRIED                                                        \
-    " OR " PINNED_IS_HELD(among) " OR " PINNED_FOLLOWS_BACKLOG ")"
+// These two end with the run's cause, and with the job's waiting work.
+#define PINNED_IS_CAUSED            "(" PINNED_ANSWERS_CAUSE " OR " PINNED_IS_RETRIED ")"
+#define PINNED_IS_WAITED_FOR(among) "(" PINNED_IS_HELD(among) " OR " PINNED_FOLLOWS_BACKLOG ")"
+#define PINNED_ITEM(among)          "(" PINNED_IS_CAUSED " OR " PINNED_IS_WAITED_FOR(among) ")"
 
 #endif

@@ -1,4 +1,6 @@
 # test_pinned_history.py - a key with limits cannot fill the disk with history that pruning must spare.
+import pathlib
+
 import fleet
 import fleet_case
 
@@ -11,49 +13,95 @@ class PinnedHistory(fleet_case.FleetCase):
         self.node.init()
         self.node.start("--store-size", size)
         self.guest = ("--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER))
+        self.shop = ("--operator", self.node.operator("shop", "--namespace", "lab", "--namespace", "shop", *fleet.USER))
 
-    def expect(self, job):
-        def status():
-            return " ".join(self.node.run("status", status=None).stdout.split())
-        fleet.wait_until(lambda: f"job {job} has used up its share of the disk" in status(), 180, f"`status` names {job}")
+    def shrink(self):
+        self.node.stop()
+        self.node.start("--store-size", "256K")
+
+    def status(self):
+        return " ".join(self.node.run("status", status=None).stdout.split())
+
+    def expect(self, owner):
+        fleet.wait_until(lambda: f"{owner} has used up its share of the disk" in self.status(), 120, f"`status` names {owner}")
 
     def check_is_suspended(self, job):
-        self.expect(job)
+        self.expect(f"job {job}")
         fleet.wait_until(lambda: "used up its share" in self.node.run("why", job, status=None).stdout, 180, "its due times are skipped")
-        self.node.add("own", "--", "true")
-        self.node.run("run", "own", "--wait")
+
+    def check_shop_goes_on(self):
+        self.node.run("add", "shop/backup", *self.shop, *fleet.USER, "--every", "1s", "--event", "shop/go", "--", "true")
+        fleet.wait_until(lambda: self.node.ended("shop/backup", "ok"), 60, "a due time runs")
+        self.node.run("run", "shop/backup", "--wait", *self.shop)
+        self.node.run("emit", "shop/go", *self.shop)
+        self.assertNotIn("key shop", self.status())
+
+    def add_waiting_job(self, key):
+        """Adds lab/x, whose upstream results wait for minutes and hold all later history."""
+        self.node.run("add", "lab/up", *key, *fleet.USER, "--", "true")
+        self.node.run("add", "lab/x", *key, *fleet.USER, "--every", "1s", "--after", "lab/up", "--rate", "1", "--busy", "allow", "--shell", LARGE)
+        for _ in range(10):
+            self.node.run("run", "lab/up", "--wait", *self.guest)
 
     def test_history_after_a_waiting_run(self):
         self.start("256K")
-        self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--event", "lab/go", "--rate", "1", "--busy", "allow", "--shards", "4", "--shell", LARGE)
-        for _ in range(6):
-            self.node.run("emit", "lab/go", *self.guest)
+        self.add_waiting_job(self.guest)
         self.check_is_suspended("lab/x")
+        self.check_shop_goes_on()
 
     def test_history_of_retries(self):
         self.start("256K")
         self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--retry", "60", "--retry-delay", "1s", "--busy", "allow", "--", "false")
         self.check_is_suspended("lab/x")
 
-    def test_far_beyond_the_ceiling_no_other_job_of_the_key_adds_to_it(self):
-        self.start("4M")
-        self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--shell", LARGE)
+    def test_far_beyond_the_ceiling_the_namespace_is_held_back_and_no_other(self):
+        self.start("16M")
+        self.add_waiting_job(self.shop)
         for _ in range(150):
-            self.node.run("run", "lab/x", "--wait", *self.guest)
-        self.node.stop()
-        self.node.start("--store-size", "256K")
-        self.node.run("add", "lab/next", *self.guest, *fleet.USER, "--every", "1s", "--", "true")
+            self.node.run("run", "lab/x", "--wait")
+        self.shrink()
+        self.node.run("add", "lab/next", *self.shop, *fleet.USER, "--every", "1s", "--", "true")
         self.check_is_suspended("lab/next")
+        self.check_shop_goes_on()
+
+    def check_requests_are_charged_to_their_signer(self, job):
+        for _ in range(300):
+            if (last := self.node.run("run", job, "--wait", *self.guest, status=None)).returncode:
+                break
+        self.assertIn("its share of the disk", last.stderr)
+        self.expect("key guest")
+        self.check_shop_goes_on()
 
     def test_requests_for_the_job_of_another_key(self):
         self.start("512K")
-        self.node.add("lab/x", "--shell", LARGE)
-        for _ in range(300):
-            if (last := self.node.run("run", "lab/x", "--wait", *self.guest, status=None)).returncode:
-                break
-        self.assertIn("its share of the disk", last.stderr)
-        self.expect("lab/x")
-        self.node.run("run", "lab/x", "--wait")
+        self.node.run("add", "lab/x", *self.shop, *fleet.USER, "--shell", LARGE)
+        self.check_requests_are_charged_to_their_signer("lab/x")
+        self.node.run("run", "lab/x", "--wait", *self.shop)
+
+    def test_requests_for_the_owners_exec(self):
+        self.start("512K")
+        self.node.run("exec", "--namespace", "lab", "-n", *fleet.USER, "--shell", LARGE)
+        self.check_requests_are_charged_to_their_signer(self.node.runs()[0]["job"])
+
+    def test_a_burst_of_requests_ends_at_the_ceiling(self):
+        self.start("512K")
+        gate = self.fleet.path("gate")
+        self.node.add("lab/x", "--shell", f"until [ -e {gate} ]; do sleep 0.1; done; sleep 0.02; {LARGE}")
+        for _ in range(250):
+            self.node.run("run", "lab/x", *self.guest)
+        pathlib.Path(gate).touch()
+        fleet.wait_until(lambda: "key guest has used up" in self.node.run("runs", "lab/x", "--failed").stdout, 120, "the rest is missed")
+
+    def test_whoever_removes_a_job_is_not_charged_for_it(self):
+        self.start("16M")
+        self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--event", "lab/go", "--rate", "600", "--shell", LARGE)
+        for _ in range(70):
+            self.node.run("emit", "lab/go")
+        fleet.wait_until(lambda: len(self.node.ended("lab/x")) == 70, 60, "no run waits")
+        self.node.run("rm", "lab/x", *self.shop)
+        self.shrink()
+        self.expect("key guest")
+        self.check_shop_goes_on()
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/backlog_share.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/finished_causes.h"
 #include "proto/base/sorted_array.h"
@@ -90,8 +91,8 @@ void backlogs_deinit(struct backlogs *backlogs)
         if (backlogs->jobs->items[i]->backlog)
             free_backlog(backlogs, backlogs->jobs->items[i]);
     share_deinit(&backlogs->shares);
-    share_deinit(&backlogs->pinned.shares);
-    share_deinit(&backlogs->pinned.counted);
+    pinned_count_deinit(&backlogs->pinned.last);
+    pinned_count_deinit(&backlogs->pinned.next);
     timer_stop(&backlogs->jobs->self->timers, &backlogs->pinned.timer);
 }
 

@@ -75,13 +75,17 @@ struct backlog { // of one job; exists only while the job has a lane
     struct share_account charge; // its part of `shares`
 };
 
+struct pinned_count { // see pinned_share.h
+    struct share_accounts caused, held;
+};
+
 struct backlogs {
     struct jobs *jobs;
     timer_callback *admit; // examines the backlog whose timer has expired
     void *context;
-    struct share_accounts shares;              // see backlog_share.h
-    struct {                                   // the history that cannot be pruned
-        struct share_accounts shares, counted; // of the last query, and of the one in progress
+    struct share_accounts shares;       // see backlog_share.h
+    struct {                            // the history that cannot be pruned
+        struct pinned_count last, next; // of the last query, and of the one in progress
         bool is_counting;
         struct timeout timer;
     } pinned;

@@ -1,6 +1,5 @@
 #include "node/core/jobs/causes/backlog_share.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "crdt/fair_share.h"
@@ -10,17 +9,16 @@
 #include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/ledger/row_accessors.h"
-#include "proto/record/transient_job.h"
 
 enum {
     ROW_OVERHEAD_BYTES = 320, // the other columns and the three indexes
     LANE_COUNT_MAX = 4096,    // each examination of a job visits all of its lanes
     RECOUNT_MS = 10 * 1000,
     REPORT_MS = 60 * 1000,
-    PINNED_RECOUNT_MS = 5 * 60 * 1000, // pins end without notice, but the query reads the whole history
 };
 
 static enum backlog_trust judge(const struct backlogs *backlogs, const struct job *job,
@@ -46,7 +44,7 @@ bool backlog_share_is_foreign(const struct backlogs *backlogs, const struct job 
     return lane->trust == BACKLOG_FOREIGN;
 }
 
-static bool has_limits(const struct backlogs *backlogs, const struct node_id *key)
+bool backlog_share_has_limits(const struct backlogs *backlogs, const struct node_id *key)
 {
     const struct scope *scope = permission_find_scope(&backlogs->jobs->self->authority, key);
     return scope && scope_trigger_limit(scope);
@@ -54,7 +52,7 @@ static bool has_limits(const struct backlogs *backlogs, const struct node_id *ke
 
 static bool is_limited(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
 {
-    return has_limits(backlogs, &job->spec.signer) &&
+    return backlog_share_has_limits(backlogs, &job->spec.signer) &&
            (row->kind == BACKLOG_EVENT || row->kind == BACKLOG_MEMBER || row->kind == BACKLOG_UPSTREAM);
 }
 
@@ -63,87 +61,22 @@ static bool counts(const struct backlogs *backlogs, const struct job *job, const
     return lane->trust == BACKLOG_FOREIGN || is_limited(backlogs, job, &lane->edge);
 }
 
-// Returns the account in `pinned` that itemizes a job of the key or, for "", its removed and one-off jobs.
-static struct share_owner item_of(const struct node_id *key, const char *job)
-{
-    struct share_owner item = {*key, SHARE_RELEASED};
-    const struct hash hash = hash_tagged("katydid-pinned-job", bytes_of_text(job));
-    memcpy(&item.id, &hash, sizeof item.id / 2);
-    return item;
-}
-
-static uint64_t pinned_bytes(const struct backlogs *backlogs, const struct node_id *key, const char *job)
-{
-    const struct share_owner item = item_of(key, job);
-    return share_used(&backlogs->pinned.shares, &item.id).bytes;
-}
-
-static bool fills(const struct share_accounts *accounts, const struct node_id *key, uint64_t job_bytes,
-                  uint64_t budget_bytes)
+bool backlog_share_fills(const struct share_accounts *accounts, const struct node_id *key, uint64_t job_bytes,
+                         uint64_t budget_bytes)
 {
     const struct share_amount used = share_used(accounts, key); // counts jobs
     return job_bytes * used.count >= MIN_OF(used.bytes, budget_bytes) &&
            share_is_used_up(accounts, key, (struct share_amount){.bytes = budget_bytes});
 }
 
-static uint64_t pinned_budget_bytes(const struct backlogs *backlogs, enum backlog_share_level level)
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const struct job *job,
+                           enum backlog_share_level level)
 {
-    return backlogs->jobs->self->store_space.size_max_bytes / 16 * level * 4;
-}
-
-// `job` is a full name, or NULL for the key's removed and one-off jobs alone. A job's history is pinned some
-// minutes after it was written, so one job after another could overshoot. Twice the ceiling therefore holds
-// back all.
-static bool has_pinned(const struct backlogs *backlogs, const struct node_id *key, const char *job,
-                       enum backlog_share_level level)
-{
-    const struct share_accounts *shares = &backlogs->pinned.shares;
-    if (!shares->count)
-        return false;
-    return fills(shares, key, pinned_bytes(backlogs, key, "") + (job ? pinned_bytes(backlogs, key, job) : 0),
-                 pinned_budget_bytes(backlogs, level)) ||
-           (share_used(shares, key).bytes > 2 * pinned_budget_bytes(backlogs, BACKLOG_SHARE_CEILING) &&
-            has_limits(backlogs, key));
-}
-
-static bool reaches(const struct backlogs *backlogs, const struct job *job, enum backlog_share_level level)
-{
-    const struct node_id *key = &job->spec.signer;
     const uint64_t budget_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16 * level;
-    if (job->backlog && fills(&backlogs->shares, key, job->backlog->charge.used.bytes, budget_bytes))
+    if (job && job->backlog &&
+        backlog_share_fills(&backlogs->shares, key, job->backlog->charge.used.bytes, budget_bytes))
         return true;
-    return has_pinned(backlogs, key, job->name, level) && has_limits(backlogs, key);
-}
-
-bool backlog_share_job_is_full(const struct backlogs *backlogs, const struct job *job)
-{
-    return reaches(backlogs, job, BACKLOG_SHARE_USED_UP) ||
-           has_pinned(backlogs, &job->spec.signer, job->name, BACKLOG_SHARE_USED_UP);
-}
-
-bool backlog_share_key_is_full(const struct backlogs *backlogs, const struct node_id *key)
-{
-    return has_pinned(backlogs, key, NULL, BACKLOG_SHARE_USED_UP) && has_limits(backlogs, key);
-}
-
-bool backlog_share_refuses_event(const struct backlogs *backlogs, const struct node_id *key,
-                                 const struct job *listener)
-{
-    return node_id_equal(&listener->spec.signer, key) && reaches(backlogs, listener, BACKLOG_SHARE_USED_UP) &&
-           has_limits(backlogs, key);
-}
-
-bool backlog_share_refuses_request(const struct backlogs *backlogs, const struct node_id *key,
-                                   const struct job *job)
-{
-    return has_pinned(backlogs, &job->spec.signer, job->name, BACKLOG_SHARE_USED_UP) &&
-           has_limits(backlogs, key);
-}
-
-bool backlog_share_suspends(const struct backlogs *backlogs, const struct job *job)
-{
-    return has_pinned(backlogs, &job->spec.signer, job->name, BACKLOG_SHARE_CEILING) &&
-           has_limits(backlogs, &job->spec.signer);
+    return pinned_share_reaches(backlogs, key, job ? job->name : NULL, level);
 }
 
 static void set_charge(struct backlogs *backlogs, struct job *job, uint64_t size_bytes)
@@ -184,7 +117,7 @@ bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct back
     if (lane->count + lane->tail_count < 2 || !counts(backlogs, job, lane))
         return false;
     charge_lane(backlogs, job, lane);
-    return reaches(backlogs, job, BACKLOG_SHARE_EXCEEDED);
+    return backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_EXCEEDED);
 }
 
 bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row)
@@ -199,7 +132,7 @@ bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const str
         charge_lane(backlogs, job, lane);
     }
     const bool has_lane = lane || !job->backlog || job->backlog->lane_count < LANE_COUNT_MAX;
-    if (has_lane && !reaches(backlogs, job, BACKLOG_SHARE_CEILING))
+    if (has_lane && !backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_CEILING))
         return false;
     if (self->now_ms >= backlogs->report_ms) {
         struct reason reason = reason_make(REASON_LOG_BACKLOG_FULL);
@@ -243,64 +176,4 @@ void backlog_share_recount(struct backlogs *backlogs, struct job *job, struct ba
         disk_read_start(self, &query,
                         (struct disk_read){on_count, .context = backlogs, .job_index = job->index,
                                            .on_failure = DISK_READ_END});
-}
-
-// --- pinned history ---
-
-// A removed job is charged to the key that removed it, so that `rm` and a new name gain nothing.
-static void on_pinned_row(const struct disk_read *read, const struct event_row *row)
-{
-    struct backlogs *backlogs = read->context;
-    const struct self *self = backlogs->jobs->self;
-    struct reader list = reader_of(row->is.list);
-    const struct share_amount amount = {.count = 1, .bytes = reader_u64(&list)};
-    char name[NAME_JOB_SIZE];
-    snprintf(name, sizeof name, "%.*s", (int)list.rest.size, (const char *)list.rest.data);
-    const struct table_job *job = table_find_named(&self->table, name);
-    if (!job || !job->records)
-        return;
-    const struct share_owner owner = {table_record_signer(job->active ? job->active : job->records),
-                                      SHARE_RESTRICTED};
-    const bool is_itemized = job->active && !transient_is_job(name);
-    if (!is_itemized && !has_limits(backlogs, &owner.id))
-        return;
-    const struct share_owner item = item_of(&owner.id, is_itemized ? name : "");
-    share_charge(&backlogs->pinned.counted, &owner, amount);
-    share_charge(&backlogs->pinned.counted, &item, amount);
-}
-
-static timer_callback count_pinned;
-
-static void on_pinned_done(const struct disk_read *read)
-{
-    struct backlogs *backlogs = read->context;
-    struct self *self = backlogs->jobs->self;
-    share_deinit(&backlogs->pinned.shares);
-    backlogs->pinned.shares = backlogs->pinned.counted;
-    backlogs->pinned.counted = (struct share_accounts){0};
-    backlogs->pinned.is_counting = false;
-    for (size_t i = 0; i < backlogs->pinned.shares.count; i++)
-        if (share_is_used_up(
-                &backlogs->pinned.shares, &backlogs->pinned.shares.items[i].owner.id,
-                (struct share_amount){.bytes = pinned_budget_bytes(backlogs, BACKLOG_SHARE_USED_UP)}))
-            timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + PINNED_RECOUNT_MS,
-                        count_pinned, backlogs);
-}
-
-static void count_pinned(void *context, struct timeout *timer)
-{
-    struct backlogs *backlogs = context;
-    (void)timer;
-    if (backlogs->pinned.is_counting)
-        return;
-    backlogs->pinned.is_counting = true;
-    disk_read_start(backlogs->jobs->self, &(struct effect_query){.kind = EFFECT_QUERY_PINNED, .job = ""},
-                    (struct disk_read){on_pinned_row, on_pinned_done, backlogs, .on_failure = DISK_READ_END});
-}
-
-void backlog_share_on_store_space(struct backlogs *backlogs)
-{
-    struct self *self = backlogs->jobs->self;
-    if (self->store_space.stuck_bytes)
-        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms, count_pinned, backlogs);
 }

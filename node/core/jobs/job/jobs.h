@@ -177,7 +177,7 @@ struct job_spec {
     bool is_invalid;        // denied and not compiled (ledger/definition_validator.h)
     bool is_quarantined;    // not compiled or scheduled on this node (state/quarantine.h)
     bool is_signer_expired; // the signer's key is outside its validity period
-    bool is_over_share;     // too much of its history cannot be pruned (causes/backlog_share.h)
+    bool is_over_share;     // too much of its history cannot be pruned (causes/pinned_share.h)
 };
 
 // Claimed attempts that have not started.

@@ -17,6 +17,7 @@
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/answers/pending_answer.h"
 #include "node/core/jobs/causes/backlog_share.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/content/data_problems.h"
 #include "node/core/jobs/job/jobs.h"
@@ -417,14 +418,15 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     const struct share_table *table;
     JOBS_FOR_EACH (i, backlogs->jobs) {
         const struct job *job = backlogs->jobs->items[i];
-        if (job->row && backlog_share_job_is_full(backlogs, job))
+        if (job->row && (pinned_share_suspends(backlogs, job) ||
+                         backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_USED_UP)))
             problem_add(found, problem_about(CONTROL_OF_JOB, job->name),
                         share_explain(&SHARE_BACKLOG, "job", job->name));
     }
-    for (size_t i = 0; i < backlogs->pinned.shares.count; i++) {
-        const struct node_id *key = &backlogs->pinned.shares.items[i].owner.id;
+    for (size_t i = 0; i < backlogs->pinned.last.caused.count; i++) {
+        const struct node_id *key = &backlogs->pinned.last.caused.items[i].owner.id;
         const struct authority_log_operator *holder = authority_log_find_operator(&api->self->authority, key);
-        if (holder && !holder->is_revoked && backlog_share_key_is_full(backlogs, key))
+        if (holder && !holder->is_revoked && pinned_share_names_key(backlogs, key))
             report_key(api, &SHARE_BACKLOG, key, found);
     }
     for (size_t i = 0; i < jobs->live.count; i++)

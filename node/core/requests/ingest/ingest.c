@@ -18,8 +18,8 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/transport/net.h"
 #include "node/core/fleet/transport/table_sync.h"
-#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/custom_events.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/run/ledger_flush.h"
@@ -318,7 +318,7 @@ static bool is_refused_from_worker(struct ingest *ingest, const struct envelope 
     return true;
 }
 
-// Returns true if the record requests a run that would add to a full share of the disk.
+// Returns true if the record requests a run that would add to its signer's full share of the disk.
 static bool requests_full_job(const struct ingest *ingest, const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -328,9 +328,7 @@ static bool requests_full_job(const struct ingest *ingest, const struct envelope
         request.action != RUN_REQUEST_RUN)
         return false;
     name_join_job(request.namespace_name, request.name, name);
-    const struct job *job = jobs_find_present(ingest->jobs, name);
-    return backlog_share_key_is_full(&ingest->schedule->backlogs, &envelope->signer) ||
-           (job && backlog_share_refuses_request(&ingest->schedule->backlogs, &envelope->signer, job));
+    return pinned_share_reaches(&ingest->schedule->backlogs, &envelope->signer, name, BACKLOG_SHARE_USED_UP);
 }
 
 static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,

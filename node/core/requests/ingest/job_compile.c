@@ -14,7 +14,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/fleet/state/time_zones.h"
 #include "node/core/jobs/answers/pending_answer.h"
-#include "node/core/jobs/causes/backlog_share.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
@@ -461,7 +461,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     task_changes_apply(ingest->schedule, job);
     orphans_on_job(ingest->schedule, job);
     OWN(job, spec).is_paused = table_job_is_paused(row, ingest->self->wall_ms);
-    OWN(job, spec).is_over_share = backlog_share_suspends(&ingest->schedule->backlogs, job);
+    OWN(job, spec).is_over_share = pinned_share_suspends(&ingest->schedule->backlogs, job);
     suspension_update(ingest->schedule, job);
     triggers_watch_files(ingest->schedule, job);
     if (ingest->self->is_ready)

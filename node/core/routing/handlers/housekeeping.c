@@ -5,8 +5,8 @@
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/fleet/state/clock_trust.h"
-#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/member_events.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/content/file_keeper.h"
 #include "node/core/jobs/job/local_due_times.h"
@@ -128,7 +128,7 @@ static void plan_next_visit(struct core *core, struct job *job, uint64_t next_ms
 static bool has_expired_terms(const struct core *core, const struct job *job)
 {
     return job->spec.is_signer_expired != jobs_is_grant_invalid(&core->ingest, &job->spec.signer) ||
-           job->spec.is_over_share != backlog_share_suspends(&core->schedule.backlogs, job) ||
+           job->spec.is_over_share != pinned_share_suspends(&core->schedule.backlogs, job) ||
            (job->spec.is_paused && !table_job_is_paused(job->row, core->self.wall_ms));
 }
 

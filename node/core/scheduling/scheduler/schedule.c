@@ -5,6 +5,7 @@
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/event_log.h"
@@ -326,6 +327,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
 {
     const struct attempts_key *key = &pending->key;
     const char *blackout = cause_blackout_reason(schedule->sources, job, key);
+    const struct reason full_share = pinned_share_explain_request(&schedule->backlogs, job, &key->cause);
     const struct attempts_row *due = attempts_find(&job->attempts, key);
     if (due && run_status_so_far(due) == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
@@ -341,6 +343,8 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED && !jobs_is_held(job, pending))
         schedule_skip(schedule, job, pending, job->suspension->reason);
+    else if (full_share.packed[0])
+        schedule_close(schedule, job, key, LEDGER_MISSED, full_share.packed);
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
     else if (start_time_is_expired(schedule->jobs, job, key))

@@ -3,7 +3,7 @@
 // The outcome that is recorded depends on why the job is suspended:
 //
 //     skipped   paused, by an operator or the circuit breaker (self_pause.h); at the ceiling of its share
-//               of the disk (causes/backlog_share.h); or a per-node job on a drained node
+//               of the disk (causes/pinned_share.h); or a per-node job on a drained node
 //     denied    the signer is no longer authorized, or the job needs a feature that this build lacks
 //     blocked   no online node is eligible, the time zone cannot be read, or (for a per-node job) the
 //               clock is not trusted

@@ -193,13 +193,17 @@ static bool feeds_full_job(struct schedule *schedule, const struct envelope *env
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct event_record event;
     char name[NAME_JOB_SIZE];
-    if (event_record_decode(envelope->body, &arena, &event))
+    if (!backlog_share_has_limits(&schedule->backlogs, &envelope->signer) ||
+        event_record_decode(envelope->body, &arena, &event))
         return false;
     name_join_job(event.namespace_name, event.name, name);
-    NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), name)
-        if (backlog_share_refuses_event(&schedule->backlogs, &envelope->signer, schedule->jobs->by_index[k]))
+    NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), name) {
+        const struct job *job = schedule->jobs->by_index[k];
+        if (node_id_equal(&job->spec.signer, &envelope->signer) &&
+            backlog_share_reaches(&schedule->backlogs, &envelope->signer, job, BACKLOG_SHARE_USED_UP))
             return true;
-    return backlog_share_key_is_full(&schedule->backlogs, &envelope->signer);
+    }
+    return backlog_share_reaches(&schedule->backlogs, &envelope->signer, NULL, BACKLOG_SHARE_USED_UP);
 }
 
 int event_trigger_add(struct schedule *schedule, const struct envelope *envelope, enum ingest_origin origin,

@@ -1,0 +1,181 @@
+#include "node/core/jobs/causes/pinned_share.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "crdt/fair_share.h"
+#include "crdt/job_table.h"
+#include "node/core/fleet/state/disk_read.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/jobs.h"
+#include "proto/record/transient_job.h"
+
+enum { RECOUNT_MS = 5 * 60 * 1000 }; // pins end without notice, but the query reads the whole history
+
+// These stand for several jobs in account_of().
+static const char REMOVED_JOBS[] = "", FOREIGN_JOBS[] = "*";
+
+// Returns the id of the account that itemizes one of the key's jobs or namespaces.
+static struct node_id account_of(const struct node_id *key, struct bytes name)
+{
+    struct node_id id = *key;
+    const struct hash hash = hash_tagged("katydid-pinned-job", name);
+    memcpy(&id, &hash, sizeof id / 2);
+    return id;
+}
+
+static struct node_id account_of_namespace(const struct node_id *key, const char *job)
+{
+    return account_of(key, bytes_of(job, strcspn(job, "/")));
+}
+
+static uint64_t item_bytes(const struct share_accounts *accounts, const struct node_id *key, const char *job)
+{
+    const struct node_id id = account_of(key, bytes_of_text(job));
+    return share_used(accounts, &id).bytes;
+}
+
+static void charge_item(struct share_accounts *accounts, const struct node_id *key, const char *job,
+                        uint64_t size_bytes)
+{
+    share_charge(accounts, &(struct share_owner){account_of(key, bytes_of_text(job)), SHARE_RELEASED},
+                 (struct share_amount){1, size_bytes});
+}
+
+static uint64_t budget_bytes(const struct backlogs *backlogs, enum backlog_share_level level)
+{
+    return backlogs->jobs->self->store_space.size_max_bytes / 16 * level * 4;
+}
+
+bool pinned_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const char *job,
+                          enum backlog_share_level level)
+{
+    const struct share_accounts *caused = &backlogs->pinned.last.caused;
+    return caused->count && backlog_share_fills(caused, key,
+                                                item_bytes(caused, key, REMOVED_JOBS) +
+                                                    (job ? item_bytes(caused, key, job) : 0),
+                                                budget_bytes(backlogs, level));
+}
+
+bool pinned_share_names_key(const struct backlogs *backlogs, const struct node_id *key)
+{
+    return pinned_share_reaches(backlogs, key, FOREIGN_JOBS, BACKLOG_SHARE_USED_UP);
+}
+
+struct reason pinned_share_explain_request(const struct backlogs *backlogs, const struct job *job,
+                                           const struct hash *cause)
+{
+    const struct table_run_request *request =
+        backlogs->pinned.last.caused.count ? jobs_find_request(backlogs->jobs, cause) : NULL;
+    if (!request)
+        return (struct reason){0};
+    const struct node_id signer = table_record_signer(request->record);
+    return pinned_share_reaches(backlogs, &signer, job->name, BACKLOG_SHARE_CEILING)
+               ? share_explain_key(&SHARE_BACKLOG, &backlogs->jobs->self->authority, &signer)
+               : (struct reason){0};
+}
+
+// A job's history is held only some minutes after it was written, so one job after another could overshoot.
+// Twice the ceiling therefore suspends all of the key's jobs in the namespace.
+bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job)
+{
+    const struct share_accounts *held = &backlogs->pinned.last.held;
+    if (!held->count)
+        return false;
+    const struct node_id owner = account_of_namespace(&job->spec.signer, job->name);
+    const uint64_t ceiling_bytes = budget_bytes(backlogs, BACKLOG_SHARE_CEILING);
+    return share_used(held, &owner).bytes > 2 * ceiling_bytes ||
+           backlog_share_fills(held, &owner, item_bytes(held, &job->spec.signer, job->name), ceiling_bytes);
+}
+
+// Returns the job's definition, or its last one if it is removed, so that `rm` and a new name gain nothing.
+// May return NULL.
+static const struct table_record *find_definition(const struct table_job *job)
+{
+    const struct table_record *record = job->active ? job->active : job->records;
+    while (record && record->kind != TABLE_RECORD_DEFINITION)
+        record = record->next;
+    return record ? record : job->records;
+}
+
+static void on_row(const struct disk_read *read, const struct event_row *row)
+{
+    struct backlogs *backlogs = read->context;
+    struct pinned_count *count = &backlogs->pinned.next;
+    struct reader list = reader_of(row->is.list);
+    const uint64_t caused_bytes = reader_u64(&list), held_bytes = reader_u64(&list);
+    struct node_id requester;
+    char name[NAME_JOB_SIZE];
+    reader_copy(&list, &requester, sizeof requester);
+    snprintf(name, sizeof name, "%.*s", (int)list.rest.size, (const char *)list.rest.data);
+    const struct table_job *job = table_find_named(&backlogs->jobs->self->table, name);
+    const struct table_record *definition = job ? find_definition(job) : NULL;
+    if (!definition)
+        return;
+    const struct node_id definer = table_record_signer(definition),
+                         payer = backlog_share_has_limits(backlogs, &requester) ? requester : definer;
+    if (!backlog_share_has_limits(backlogs, &payer))
+        return;
+    const bool is_own = node_id_equal(&payer, &definer), is_itemized = job->active && !transient_is_job(name);
+    if (caused_bytes) {
+        share_charge(&count->caused, &(struct share_owner){payer, SHARE_RESTRICTED},
+                     (struct share_amount){1, caused_bytes});
+        charge_item(&count->caused, &payer, is_itemized ? name : REMOVED_JOBS, caused_bytes);
+        if (is_itemized && !is_own)
+            charge_item(&count->caused, &payer, FOREIGN_JOBS, caused_bytes);
+    }
+    if (held_bytes && is_own && job->active) { // nothing waits for long after a removal
+        share_charge(&count->held,
+                     &(struct share_owner){account_of_namespace(&payer, name), SHARE_RESTRICTED},
+                     (struct share_amount){1, held_bytes});
+        charge_item(&count->held, &payer, name, held_bytes);
+    }
+}
+
+static bool has_full_share(const struct backlogs *backlogs, const struct share_accounts *accounts)
+{
+    const struct share_amount budget = {.bytes = budget_bytes(backlogs, BACKLOG_SHARE_USED_UP)};
+    for (size_t i = 0; i < accounts->count; i++)
+        if (share_is_used_up(accounts, &accounts->items[i].owner.id, budget))
+            return true;
+    return false;
+}
+
+static timer_callback start_count;
+
+static void on_done(const struct disk_read *read)
+{
+    struct backlogs *backlogs = read->context;
+    struct self *self = backlogs->jobs->self;
+    struct pinned_count *last = &backlogs->pinned.last;
+    pinned_count_deinit(last);
+    *last = backlogs->pinned.next;
+    backlogs->pinned.next = (struct pinned_count){0};
+    backlogs->pinned.is_counting = false;
+    if (has_full_share(backlogs, &last->caused) || has_full_share(backlogs, &last->held))
+        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + RECOUNT_MS, start_count, backlogs);
+}
+
+static void start_count(void *context, struct timeout *timer)
+{
+    struct backlogs *backlogs = context;
+    (void)timer;
+    if (backlogs->pinned.is_counting)
+        return;
+    backlogs->pinned.is_counting = true;
+    disk_read_start(backlogs->jobs->self, &(struct effect_query){.kind = EFFECT_QUERY_PINNED, .job = ""},
+                    (struct disk_read){on_row, on_done, backlogs, .on_failure = DISK_READ_END});
+}
+
+void pinned_share_on_store_space(struct backlogs *backlogs)
+{
+    struct self *self = backlogs->jobs->self;
+    if (self->store_space.stuck_bytes)
+        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms, start_count, backlogs);
+}
+
+void pinned_count_deinit(struct pinned_count *count)
+{
+    share_deinit(&count->caused);
+    share_deinit(&count->held);
+}

@@ -1,0 +1,35 @@
+// pinned_share.h - the share of a key with limits in the history that pruning must spare
+// (io/store/pinned_items.h).
+//
+// The store counts those records once the history no longer fits. They are pinned in two ways:
+// - Caused: the run's request or event has not expired. A request of a key with limits is charged to that
+// key,
+//   and all else to the key that defined the job. A full share refuses further causes (backlog_share.h).
+// - Held: the record follows a waiting run or retry of its job. Due times add to that without any cause, so
+// the
+//   job is suspended instead. Whoever may trigger a job can make a run wait, so each namespace counts by
+//   itself.
+//
+// Either budget is four times that of the waiting runs.
+#ifndef NODE_CORE_JOBS_CAUSES_PINNED_SHARE_H
+#define NODE_CORE_JOBS_CAUSES_PINNED_SHARE_H
+
+#include "node/core/jobs/causes/backlog_share.h"
+
+// Returns true if what `key` has caused holds back `job`, a full name. With NULL, if it holds back all jobs,
+// for the records of removed and one-off jobs.
+bool pinned_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const char *job,
+                          enum backlog_share_level level);
+// Returns true if `status` must name the key, because other jobs than its present ones fill its share.
+bool pinned_share_names_key(const struct backlogs *backlogs, const struct node_id *key);
+// Returns why a run of `job` must not start if `cause` is a request whose signer is at the ceiling, or else
+// an empty reason. Many requests can be accepted before their runs are counted.
+struct reason pinned_share_explain_request(const struct backlogs *backlogs, const struct job *job,
+                                           const struct hash *cause);
+// Returns true if the job's held records have reached the ceiling. It must then start nothing.
+bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job);
+
+void pinned_share_on_store_space(struct backlogs *backlogs); // call after EVENT_STORE_SPACE
+void pinned_count_deinit(struct pinned_count *count);        // leaves it zeroed
+
+#endif
