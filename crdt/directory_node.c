@@ -279,20 +279,27 @@ static bool is_described_by(const struct directory_node *node, const struct node
            memcmp(&node->runner_key, &body->runner_key, sizeof body->runner_key) == 0;
 }
 
-bool directory_node_is_unchanged_by(const struct directory_node *node, const struct record_id *id)
+struct directory_node directory_node_before(const struct directory_node *node, const struct record_id *id)
 {
     struct directory_node before = *node;
     before.name = NULL;
     if (node->admission)
         apply_admission(&before, node->admission);
     for (const struct directory_record *record = node->records; record; record = record->next) {
-        if (record->kind != ENVELOPE_NODE)
-            continue;
         if (hash_equal(&record->id.hash, &id->hash))
-            return is_described_by(&before, &record->body.node);
-        apply_node_record(&before, record);
+            return before;
+        if (record->kind == ENVELOPE_NODE)
+            apply_node_record(&before, record);
     }
-    return false;
+    before.name = NULL;
+    return before;
+}
+
+bool directory_node_is_unchanged_by(const struct directory_node *node, const struct record_id *id)
+{
+    const struct directory_record *record = directory_node_find_record(node, &id->hash);
+    const struct directory_node before = directory_node_before(node, id);
+    return record && record->kind == ENVELOPE_NODE && is_described_by(&before, &record->body.node);
 }
 
 void directory_node_update(struct directory_node *node, const struct authority_log *log)

@@ -83,6 +83,9 @@ int64_t directory_node_matched_until_ms(const struct directory_node *node,
                                         bool (*matches)(const void *context, const char *name,
                                                         const struct labels *labels, bool is_worker),
                                         const void *context);
+// Returns a copy that borrows from the node, as the records before its node record `id` describe it. The name
+// is NULL if there are none, or if it has no such record.
+struct directory_node directory_node_before(const struct directory_node *node, const struct record_id *id);
 // Returns true if the node's record `id` differs from its predecessor only in its serial, as a drain does.
 bool directory_node_is_unchanged_by(const struct directory_node *node, const struct record_id *id);
 // Recomputes all fields except `id`, `key` and `has_admitted` from the signed records about the node. At

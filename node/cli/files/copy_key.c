@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/os/atomic_file_update.h"
@@ -23,6 +24,12 @@ int copy_key_pair(const struct copy_key *key, struct session *session, const str
     }
     if (entry && nodes_has_unvouched_key(session, entry))
         return print_failure("cannot encrypt files for %s: " NODES_UNVOUCHED_TEXT, entry->name);
+    if (entry && revoked_changes_of(session, entry, NULL).has_taken_name)
+        return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
+                             "members`, then expel it, or accept it with `katydid role %s %s`",
+                             entry->name, print_hex(&entry->id, 4).text,
+                             print_hex(&entry->id, sizeof entry->id).text,
+                             entry->is_worker ? "worker" : "peer");
     if (!entry || !name || strcmp(entry->name, name) != 0 || entry->is_revoked ||
         !sealed_pair_key(&key->secret, &entry->runner_key, &key->signer, key->user, ret_pair_key))
         return print_failure("%s has no valid runner key for the encryption of files; see `katydid status`",

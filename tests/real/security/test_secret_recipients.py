@@ -1,5 +1,6 @@
 # test_secret_recipients.py - a restricted key cannot choose the nodes that get another operator's next value.
 import os
+import re
 import subprocess
 
 import fleet
@@ -56,6 +57,62 @@ class Recipients(fleet_case.FleetCase):
         self.assert_needs_choice()
         self.node.run("secret", "rm", "lab/TOKEN")  # the control: after your own deletion, the default applies
         self.assertEqual(sorted(self.node.ask("secret", "set", "lab/TOKEN", stdin="value")["nodes"]), ["bench", "nas"])
+
+
+class RevokedKey(fleet_case.FleetCase):
+    def setUp(self):
+        self.hub = self.fleet.first_node("hub")
+        self.anna = self.hub.operator("anna")
+
+    def set_secret(self, name, *selection):
+        """Returns the nodes that can read the value afterwards, and the notices."""
+        notices = self.hub.run("secret", "set", name, *selection, stdin="value", status=None).stderr
+        nodes = [item["nodes"] for item in self.hub.ask("secret", "list")["items"] if item["name"].endswith(name)]
+        return sorted(sum(nodes, [])), " ".join(notices.split())
+
+    def revoke(self):
+        return " ".join(self.hub.run("key", "revoke", "anna").stderr.split())
+
+    def test_its_labels_and_promotions_add_no_recipient(self):
+        self.fleet.join("kiosk", self.hub, "--worker")
+        self.hub.run("label", "hub", "role=db")
+        self.hub.run("--operator", self.anna, "label", "kiosk", "role=db")
+        self.hub.run("--operator", self.anna, "role", "kiosk", "peer")
+        self.assertIn("made the worker kiosk a peer", self.revoke())
+        self.assertIn("(was the worker kiosk)", " ".join(self.hub.run("history", "--by", "anna").stdout.split()))
+        nodes, notices = self.set_secret("PW", "--where", "role=db")
+        self.assertEqual(nodes, ["hub"])
+        self.assertIn("a revoked key gave it", notices)
+        self.hub.run("label", "kiosk", "checked=yes")
+        self.assertEqual(self.set_secret("NEXT", "--where", "role=db")[0], ["hub", "kiosk"])
+
+    def test_its_replacement_of_a_node_gets_no_secret_or_file(self):
+        self.fleet.join("nas", self.hub, start=False)
+        other = self.fleet.node("other")
+        other.run("join", "-", stdin=self.hub.run("--operator", self.anna, "invite", "--replace", "nas").stdout)
+        other.start()
+        self.assertIn("given the name nas to another node", self.revoke())
+        self.assertEqual(self.set_secret("PW", "--node", "nas", "--node", "hub")[0], ["hub"])
+        copy = ("cp", __file__, "nas:" + self.fleet.path("copy"), *fleet.USER)
+        accept = re.search(r"`katydid (role .*)`", " ".join(self.hub.run(*copy, status=fleet.FAILED).stderr.split()))
+        self.hub.run(*accept[1].split())
+        self.hub.run(*copy)
+
+    @needs.attacker
+    def test_its_renaming_is_named(self):
+        kiosk, record = self.fleet.join("kiosk", self.hub, start=False), self.fleet.path("record")
+        number = str(self.hub.status()["authority_number"])
+        for arguments in (["sign-node", record, self.anna, number, kiosk.directory, "nas", "lab"], ["put", self.hub.directory, record]):
+            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+        self.assertIn("from kiosk to nas", self.revoke())
+
+    def test_its_new_node_gets_no_rotated_value_unasked(self):
+        self.set_secret("PW", "--all")
+        self.fleet.join("own", self.hub, start=False)
+        self.fleet.node("late").run("join", "-", "--name", "late", stdin=self.hub.run("--operator", self.anna, "invite").stdout)
+        self.revoke()
+        self.assertEqual(self.set_secret("PW", "--all")[0], ["hub", "own"])
+        self.assertEqual(self.set_secret("PW", "--all", "--yes")[0], ["hub", "late", "own"])
 
 
 if __name__ == "__main__":

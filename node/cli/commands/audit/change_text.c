@@ -530,13 +530,16 @@ static void describe_node(struct session *session, const struct change *change, 
     out->action = node.is_expelled ? "expel" : "node";
     const uint64_t request = node.serial >> NODE_RECORD_DRAIN_SHIFT;
     const struct node_id id = node_id_of(&node.node_key); // the key selects the node, whatever the name says
-    if (!node.is_expelled && node.serial == request << NODE_RECORD_DRAIN_SHIFT &&
-        nodes_load(session) == COMMAND_DONE) {
-        const struct directory_node *known = directory_find(&session->directory, &id);
-        if (known && directory_node_is_unchanged_by(known, &change->id))
-            out->action = request % 2 ? "drain" : "drain undo";
-    }
+    const struct directory_node *known =
+        nodes_load(session) == COMMAND_DONE ? directory_find(&session->directory, &id) : NULL;
+    const struct directory_node before =
+        known ? directory_node_before(known, &change->id) : (struct directory_node){0};
+    if (known && !node.is_expelled && node.serial == request << NODE_RECORD_DRAIN_SHIFT &&
+        directory_node_is_unchanged_by(known, &change->id))
+        out->action = request % 2 ? "drain" : "drain undo";
     SAY(out, "%s %s", node.is_worker ? "worker" : "peer", print_hex(&id, 4).text);
+    if (before.name && (before.is_worker != node.is_worker || strcmp(before.name, node.name) != 0))
+        SAY(out, "(was the %s %s)", before.is_worker ? "worker" : "peer", before.name);
     say_labels(out, "with ", &node.labels);
     if (!node.is_expelled)
         SAY(out, "(weight %u, secrets sealed to %s)", node.weight, print_hex(&node.runner_key, 16).text);

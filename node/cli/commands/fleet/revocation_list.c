@@ -5,6 +5,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/table_record.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -176,6 +177,28 @@ bool revocation_check_restored(const struct session *session, const struct revoc
         }
     }
     return is_complete;
+}
+
+void revocation_warn_of_nodes(const struct session *session, const struct node_id *key)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        const struct revoked_changes changes = revoked_changes_of(session, node, key);
+        const struct print_text id = print_hex(&node->id, 4);
+        if (node->is_revoked)
+            continue;
+        if (strcmp(changes.before.name, node->name) != 0)
+            print_notice("a revoked key has renamed node %s from %s to %s, which no command does; see "
+                         "`katydid history`, and `katydid expel %s` if it is a thief's",
+                         id.text, changes.before.name, node->name, id.text);
+        else if (changes.has_taken_name)
+            print_notice("a revoked key has given the name %s to another node, %s; check its address in "
+                         "`katydid members`, and `katydid expel %s` if it is a thief's",
+                         node->name, id.text, id.text);
+        if (changes.before.is_worker && !node->is_worker)
+            print_notice("a revoked key has made the worker %s a peer, which reads all jobs; `katydid role "
+                         "%s worker` undoes that",
+                         changes.before.name, id.text);
+    }
 }
 
 int revocation_check_view(struct session *session)

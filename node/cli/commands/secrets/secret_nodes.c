@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/secrets/secret.h"
 #include "node/cli/options/option.h"
@@ -83,10 +84,17 @@ static json_t *index_names(const struct secret_command *command)
     return names;
 }
 
-static const char *find_doubt(const json_t *names, const struct directory_node *node)
+// `is_rotation`: the secret has had a value before. After a theft, that is when its new nodes matter most.
+static const char *find_doubt(const struct secret_command *command, const struct secret_selection *selection,
+                              bool is_rotation, const json_t *names, const struct directory_node *node)
 {
+    const struct revoked_changes changes = revoked_changes_of(&command->session, node, NULL);
     if (json_is_true(json_object_get(names, node->name)))
         return "another node has the same name";
+    if (changes.has_taken_name || !secret_selects(selection, &changes.before))
+        return "a revoked key gave it its name, labels or role";
+    if (is_rotation && changes.is_unconfirmed)
+        return "a revoked key invited or changed it";
     return node->has_restricted_invite ? "a restricted key invited it" : NULL;
 }
 
@@ -169,7 +177,9 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
                 (struct secret_node){.node = node, .is_new = true, .doubt = NODES_UNVOUCHED_TEXT};
         else
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
-                .node = node, .is_new = !was_chosen(before, node), .doubt = find_doubt(names, node)};
+                .node = node,
+                .is_new = !was_chosen(before, node),
+                .doubt = find_doubt(command, &secret->selection, command->entry != NULL, names, node)};
     }
     if (!ret_nodes->count)
         return print_failure("secret %s: %s selects no node; %s", name.text, options,
