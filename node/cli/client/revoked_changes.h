@@ -1,21 +1,26 @@
 // revoked_changes.h - what a node owes to a revoked key.
 //
 // The invites and node records of a revoked key stay in effect, because most are honest. But a thief may have
-// given a device a name, labels or a role that the user trusts. Any later record by a valid key accepts them.
+// given a device a name, labels or a role that the user trusts. Each later record copies those, so only one
+// accepts them: `katydid role` with the node's present role, which changes nothing else.
 #ifndef NODE_CLI_CLIENT_REVOKED_CHANGES_H
 #define NODE_CLI_CLIENT_REVOKED_CHANGES_H
 
 #include "node/cli/client/session.h"
+#include "node/cli/output/print.h"
 
-struct revoked_changes {
-    struct directory_node before; // the node without the last records by revoked keys; borrows from it
-    bool is_unconfirmed; // a revoked key has signed its invite or its last record, and no valid key a later
-                         // one
-    bool has_taken_name; // a revoked key has renamed it, or given it the name of another node
+struct revoked_changes { // borrows from the node, and must not be copied
+    struct directory_node
+        without; // the node without the name, labels and promotion that revoked keys gave it
+    struct label labels[LIMIT_LABEL_COUNT_MAX]; // storage for `without`
+    bool is_invited;                            // a revoked key invited the node
+    bool has_taken_name; // a revoked key renamed it, or invited it under the name of another node
 };
 
-// Needs nodes_load(). `key`, which may be NULL, counts as revoked too.
-struct revoked_changes revoked_changes_of(const struct session *session, const struct directory_node *node,
-                                          const struct node_id *key);
+// Fills `ret`. The session needs nodes_load().
+void revoked_changes_find(const struct session *session, const struct directory_node *node,
+                          struct revoked_changes *ret);
+// Returns the command that accepts the node as it is.
+struct print_text revoked_changes_remedy(const struct directory_node *node);
 
 #endif

@@ -13,6 +13,17 @@
 #include "node/os/file.h"
 #include "proto/record/transient_job.h"
 
+static int check_revoked_changes(const struct session *session, const struct directory_node *node)
+{
+    struct revoked_changes changes;
+    revoked_changes_find(session, node, &changes);
+    if (changes.has_taken_name)
+        return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
+                             "members`, then expel it, or accept it with `%s`",
+                             node->name, print_hex(&node->id, 4).text, revoked_changes_remedy(node).text);
+    return COMMAND_DONE;
+}
+
 int copy_key_pair(const struct copy_key *key, struct session *session, const struct node_id *node,
                   const char *name, struct hash *ret_pair_key)
 {
@@ -24,12 +35,8 @@ int copy_key_pair(const struct copy_key *key, struct session *session, const str
     }
     if (entry && nodes_has_unvouched_key(session, entry))
         return print_failure("cannot encrypt files for %s: " NODES_UNVOUCHED_TEXT, entry->name);
-    if (entry && revoked_changes_of(session, entry, NULL).has_taken_name)
-        return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
-                             "members`, then expel it, or accept it with `katydid role %s %s`",
-                             entry->name, print_hex(&entry->id, 4).text,
-                             print_hex(&entry->id, sizeof entry->id).text,
-                             entry->is_worker ? "worker" : "peer");
+    if (entry)
+        RETURN_IF_ERROR(check_revoked_changes(session, entry));
     if (!entry || !name || strcmp(entry->name, name) != 0 || entry->is_revoked ||
         !sealed_pair_key(&key->secret, &entry->runner_key, &key->signer, key->user, ret_pair_key))
         return print_failure("%s has no valid runner key for the encryption of files; see `katydid status`",

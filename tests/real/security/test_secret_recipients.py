@@ -79,11 +79,16 @@ class RevokedKey(fleet_case.FleetCase):
         self.hub.run("--operator", self.anna, "label", "kiosk", "role=db")
         self.hub.run("--operator", self.anna, "role", "kiosk", "peer")
         self.assertIn("made the worker kiosk a peer", self.revoke())
-        self.assertIn("(was the worker kiosk)", " ".join(self.hub.run("history", "--by", "anna").stdout.split()))
+        self.assertIn("(joined as the worker kiosk)", " ".join(self.hub.run("history", "--by", "anna").stdout.split()))
         nodes, notices = self.set_secret("PW", "--where", "role=db")
         self.assertEqual(nodes, ["hub"])
         self.assertIn("a revoked key gave it", notices)
-        self.hub.run("label", "kiosk", "checked=yes")
+        self.hub.run("label", "*", "checked=yes")
+        self.hub.run("drain", "kiosk")
+        self.hub.run("drain", "kiosk", "--undo")
+        self.assertEqual(self.set_secret("STILL", "--where", "role=db")[0], ["hub"])
+        self.assertIn("a revoked key gave it", " ".join(self.hub.run("cp", __file__, ":" + self.fleet.path("copy"), "--where", "role=db", *fleet.USER, status=None).stderr.split()))
+        self.hub.run("role", "kiosk", "peer")
         self.assertEqual(self.set_secret("NEXT", "--where", "role=db")[0], ["hub", "kiosk"])
 
     def test_its_replacement_of_a_node_gets_no_secret_or_file(self):
@@ -91,19 +96,36 @@ class RevokedKey(fleet_case.FleetCase):
         other = self.fleet.node("other")
         other.run("join", "-", stdin=self.hub.run("--operator", self.anna, "invite", "--replace", "nas").stdout)
         other.start()
+        self.set_secret("OLD", "--node", "nas")
         self.assertIn("given the name nas to another node", self.revoke())
+        self.assertIn("secret OLD is unchanged", self.set_secret("OLD")[1])
         self.assertEqual(self.set_secret("PW", "--node", "nas", "--node", "hub")[0], ["hub"])
         copy = ("cp", __file__, "nas:" + self.fleet.path("copy"), *fleet.USER)
         accept = re.search(r"`katydid (role .*)`", " ".join(self.hub.run(*copy, status=fleet.FAILED).stderr.split()))
         self.hub.run(*accept[1].split())
         self.hub.run(*copy)
 
+    def plant(self, node, name, site):
+        record, number = self.fleet.path("record"), str(self.hub.status()["authority_number"])
+        for arguments in (["sign-node", record, self.anna, number, node.directory, name, site], ["put", self.hub.directory, record]):
+            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+
     @needs.attacker
     def test_its_renaming_is_named(self):
-        kiosk, record = self.fleet.join("kiosk", self.hub, start=False), self.fleet.path("record")
-        number = str(self.hub.status()["authority_number"])
-        for arguments in (["sign-node", record, self.anna, number, kiosk.directory, "nas", "lab"], ["put", self.hub.directory, record]):
-            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+        self.plant(self.fleet.join("kiosk", self.hub, start=False), "nas", "lab")
+        self.assertIn("from kiosk to nas", self.revoke())
+
+    def test_its_nodes_keep_a_secret_that_is_rotated(self):
+        self.fleet.node("db").run("join", "-", "--name", "db", stdin=self.hub.run("--operator", self.anna, "invite").stdout)
+        self.hub.run("--operator", self.anna, "secret", "set", "PW", "--all", stdin="value")
+        self.revoke()
+        self.assertEqual(self.set_secret("PW", "--all")[0], ["db", "hub"])
+
+    @needs.attacker
+    def test_what_its_crafted_record_hides_is_named(self):
+        kiosk = self.fleet.join("kiosk", self.hub, start=False)
+        self.plant(kiosk, "nas", "lab")
+        self.plant(kiosk, "kiosk", "last")
         self.assertIn("from kiosk to nas", self.revoke())
 
     def test_its_new_node_gets_no_rotated_value_unasked(self):

@@ -532,14 +532,16 @@ static void describe_node(struct session *session, const struct change *change, 
     const struct node_id id = node_id_of(&node.node_key); // the key selects the node, whatever the name says
     const struct directory_node *known =
         nodes_load(session) == COMMAND_DONE ? directory_find(&session->directory, &id) : NULL;
-    const struct directory_node before =
-        known ? directory_node_before(known, &change->id) : (struct directory_node){0};
+    const struct directory_record *joined = known ? known->admission : NULL;
     if (known && !node.is_expelled && node.serial == request << NODE_RECORD_DRAIN_SHIFT &&
         directory_node_is_unchanged_by(known, &change->id))
         out->action = request % 2 ? "drain" : "drain undo";
     SAY(out, "%s %s", node.is_worker ? "worker" : "peer", print_hex(&id, 4).text);
-    if (before.name && (before.is_worker != node.is_worker || strcmp(before.name, node.name) != 0))
-        SAY(out, "(was the %s %s)", before.is_worker ? "worker" : "peer", before.name);
+    // The signer chooses which record precedes its own, so only the admission can be compared with.
+    if (joined && (joined->invite->body.invite.is_worker != node.is_worker ||
+                   strcmp(joined->body.admission.name, node.name) != 0))
+        SAY(out, "(joined as the %s %s)", joined->invite->body.invite.is_worker ? "worker" : "peer",
+            joined->body.admission.name);
     say_labels(out, "with ", &node.labels);
     if (!node.is_expelled)
         SAY(out, "(weight %u, secrets sealed to %s)", node.weight, print_hex(&node.runner_key, 16).text);

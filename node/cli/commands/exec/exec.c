@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/queues.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
@@ -256,6 +257,12 @@ static int check_listed(struct session *session, const struct definition *defini
         if (!entry || !directory_node_is_selected(entry, definition))
             return nodes_refuse_listed(nodes->items[i].name);
         RETURN_IF_ERROR(nodes_check_current(session, entry));
+        struct revoked_changes changes;
+        revoked_changes_find(session, entry, &changes);
+        if (!directory_node_is_selected(&changes.without, definition))
+            print_notice(
+                "%s is selected by a name, label or role that a revoked key gave it; `%s` accepts that",
+                entry->name, revoked_changes_remedy(entry).text);
         if (!entry->has_lost_name) // a namesake must not stop a command for all nodes
             RETURN_IF_ERROR(nodes_check_holder(session, entry));
     }

@@ -502,7 +502,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     json_object_set_new(revoking->result, "name", json_string(revoking->name));
     json_object_set_new(revoking->result, "id", document_hex(&revoking->id, sizeof revoking->id));
     RESULT_SHOW(json_incref(revoking->result), print_revoked(revoking));
-    revocation_warn_of_nodes(session, &revoking->id);
+    revocation_warn_of_nodes(line);
     (void)key_replace_crafted(line, session, &revoking->id);
     if (!has_others(revoking))
         print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "

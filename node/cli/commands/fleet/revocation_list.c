@@ -179,26 +179,32 @@ bool revocation_check_restored(const struct session *session, const struct revoc
     return is_complete;
 }
 
-void revocation_warn_of_nodes(const struct session *session, const struct node_id *key)
+static void warn_of_node(const struct session *session, const struct directory_node *node)
 {
-    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        const struct revoked_changes changes = revoked_changes_of(session, node, key);
-        const struct print_text id = print_hex(&node->id, 4);
-        if (node->is_revoked)
-            continue;
-        if (strcmp(changes.before.name, node->name) != 0)
-            print_notice("a revoked key has renamed node %s from %s to %s, which no command does; see "
-                         "`katydid history`, and `katydid expel %s` if it is a thief's",
-                         id.text, changes.before.name, node->name, id.text);
-        else if (changes.has_taken_name)
-            print_notice("a revoked key has given the name %s to another node, %s; check its address in "
-                         "`katydid members`, and `katydid expel %s` if it is a thief's",
-                         node->name, id.text, id.text);
-        if (changes.before.is_worker && !node->is_worker)
-            print_notice("a revoked key has made the worker %s a peer, which reads all jobs; `katydid role "
-                         "%s worker` undoes that",
-                         changes.before.name, id.text);
-    }
+    struct revoked_changes changes;
+    const struct print_text id = print_hex(&node->id, 4);
+    revoked_changes_find(session, node, &changes);
+    if (strcmp(changes.without.name, node->name) != 0)
+        print_notice("a revoked key has renamed node %s from %s to %s, which no command does; see `katydid "
+                     "history`, and expel the node that has either name now if it is a thief's",
+                     id.text, changes.without.name, node->name);
+    else if (changes.has_taken_name && !node->is_revoked)
+        print_notice("a revoked key has given the name %s to another node, %s; check its address in `katydid "
+                     "members`, and `katydid expel %s` if it is a thief's",
+                     node->name, id.text, id.text);
+    if (changes.without.is_worker && !node->is_worker && !node->is_revoked)
+        print_notice("a revoked key has made the worker %s a peer, which reads all jobs; `katydid role %s "
+                     "worker` undoes that",
+                     changes.without.name, id.text);
+}
+
+void revocation_warn_of_nodes(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    if (session_open(line, &session) || nodes_load(&session))
+        return;
+    for (const struct directory_node *node = NULL; (node = directory_next(&session.directory, node));)
+        warn_of_node(&session, node);
 }
 
 int revocation_check_view(struct session *session)

@@ -27,9 +27,11 @@ int secret_input_read(const struct secret_command *command, struct secret_value 
 struct secret_nodes { // the nodes that a selection matches
     struct secret_node {
         const struct directory_node *node;
-        bool is_new;       // the node is not known to have the secret yet
-        const char *doubt; // why the node may not be the one that its name suggests, or NULL
-    } * items;             // owned, sorted by id
+        bool is_new;        // the node is not known to have the secret yet
+        const char *doubt;  // why the node may not be the one that its name suggests, or NULL
+        bool may_be_in_use; // despite the doubt, it has the present value, and must not lose the secret
+                            // unasked
+    } * items;              // owned, sorted by id
     size_t count, capacity;
     uint8_t page_bits; // the secret is to have 2^page_bits pages
 };

@@ -84,18 +84,27 @@ static json_t *index_names(const struct secret_command *command)
     return names;
 }
 
-// `is_rotation`: the secret has had a value before. After a theft, that is when its new nodes matter most.
-static const char *find_doubt(const struct secret_command *command, const struct secret_selection *selection,
-                              bool is_rotation, const json_t *names, const struct directory_node *node)
+static const char *find_doubt(const json_t *names, const struct directory_node *node)
 {
-    const struct revoked_changes changes = revoked_changes_of(&command->session, node, NULL);
     if (json_is_true(json_object_get(names, node->name)))
         return "another node has the same name";
-    if (changes.has_taken_name || !secret_selects(selection, &changes.before))
-        return "a revoked key gave it its name, labels or role";
-    if (is_rotation && changes.is_unconfirmed)
-        return "a revoked key invited or changed it";
     return node->has_restricted_invite ? "a restricted key invited it" : NULL;
+}
+
+// Adds the doubts about a revoked key. After a theft, its new nodes matter most when a secret is rotated.
+static void doubt_revoked(const struct secret_command *command, const struct secret_selection *selection,
+                          struct secret_node *item)
+{
+    struct revoked_changes changes;
+    const bool has_value = secret_is_sealed_to(command->entry, &item->node->id);
+    revoked_changes_find(&command->session, item->node, &changes);
+    if (changes.has_taken_name || !secret_selects(selection, &changes.without)) {
+        item->doubt = "a revoked key gave it its name, labels or role";
+        item->is_new = true;
+        item->may_be_in_use = has_value;
+    } else if (changes.is_invited && command->entry && !has_value) {
+        item->doubt = "a revoked key invited it";
+    }
 }
 
 // Returns true if the signer of the secret's newest version has sealed it to the node. A page that remains
@@ -175,11 +184,12 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
         else if (nodes_has_unvouched_key(&command->session, node))
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) =
                 (struct secret_node){.node = node, .is_new = true, .doubt = NODES_UNVOUCHED_TEXT};
-        else
-            *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
-                .node = node,
-                .is_new = !was_chosen(before, node),
-                .doubt = find_doubt(command, &secret->selection, command->entry != NULL, names, node)};
+        else {
+            struct secret_node *item = APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity);
+            *item = (struct secret_node){
+                .node = node, .is_new = !was_chosen(before, node), .doubt = find_doubt(names, node)};
+            doubt_revoked(command, &secret->selection, item);
+        }
     }
     if (!ret_nodes->count)
         return print_failure("secret %s: %s selects no node; %s", name.text, options,

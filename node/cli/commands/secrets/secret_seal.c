@@ -9,6 +9,7 @@
 
 #include "crdt/scope_match.h"
 #include "crdt/secret_reach.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/commands/secrets/secret.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
@@ -144,8 +145,8 @@ static bool has_untrusted_deletion(const struct session *session, const struct t
 }
 
 // Asks about the new nodes that need confirmation, and otherwise moves their names to `left_out`.
-static void confirm_or_leave_out(const struct command_line *line, struct draft *draft, bool is_inherited,
-                                 json_t *left_out)
+static int confirm_or_leave_out(const struct command_line *line, struct draft *draft, bool is_inherited,
+                                json_t *left_out)
 {
     struct secret_nodes *nodes = &draft->nodes;
     AUTO_FREE bool *needs_answer = base_alloc(nodes->count, sizeof *needs_answer);
@@ -158,14 +159,20 @@ static void confirm_or_leave_out(const struct command_line *line, struct draft *
         has_question |= needs_answer[i];
     }
     if (!has_question || confirm(line))
-        return;
+        return COMMAND_DONE;
     for (size_t i = 0; i < nodes->count; i++) {
+        if (nodes->items[i].may_be_in_use)
+            return print_failure("secret %s is unchanged, because %s would lose it; expel that node, select "
+                                 "others, add --yes, or accept it for good with `%s`",
+                                 draft->name.text, nodes->items[i].node->name,
+                                 revoked_changes_remedy(nodes->items[i].node).text);
         if (needs_answer[i])
             json_array_append_new(left_out, document_text(nodes->items[i].node->name));
         else
             nodes->items[kept++] = nodes->items[i];
     }
     nodes->count = kept;
+    return COMMAND_DONE;
 }
 
 static int choose_nodes(const struct secret_command *command, struct draft *draft, json_t *left_out)
@@ -197,7 +204,7 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
     else
         RETURN_IF_ERROR(secret_nodes_parse(command, &draft->arena, &draft->secret.selection));
     RETURN_IF_ERROR(secret_nodes_find(command, &draft->secret, is_outdated ? NULL : trusted, &draft->nodes));
-    confirm_or_leave_out(command->line, draft, is_inherited, left_out);
+    RETURN_IF_ERROR(confirm_or_leave_out(command->line, draft, is_inherited, left_out));
     if (!draft->nodes.count)
         return print_failure("secret %s was not set: check the nodes above, then add --yes",
                              draft->name.text);
