@@ -48,19 +48,22 @@ int backlog_table_settle(struct database *database, const struct series *outcome
 }
 
 // An item takes about 300 bytes with its indexes, and its part of a record.
+#define ITEM_BYTES                                                                                           \
+    "300 + (SELECT length(envelope) FROM ledger WHERE row = i.ledger) / (SELECT MAX(position) + 1 FROM "     \
+    "item WHERE ledger = i.ledger)"
+#define IS_CAUSED "CASE WHEN " PINNED_IS_CAUSED " THEN 1 END"
+#define IS_HELD   "CASE WHEN " PINNED_IS_WAITED_FOR("TRUE") " THEN 1 END"
+
+// SQLite indexes `request` for a subquery. For a LEFT JOIN, it would scan all of it for each item.
 static int read_pinned(struct result_set *set)
 {
     static const char sql[] =
         "WITH request AS MATERIALIZED (SELECT id, substr(envelope, 3, 16) AS signer FROM record WHERE kind = "
         "35), "
-        "pinned AS MATERIALIZED (SELECT job, cause, 300 + (SELECT length(envelope) FROM ledger WHERE row = "
-        "i.ledger) / "
-        "(SELECT MAX(position) + 1 FROM item WHERE ledger = i.ledger) AS bytes, "
-        "CASE WHEN " PINNED_IS_CAUSED " THEN 1 END AS is_caused, "
-        "CASE WHEN " PINNED_IS_WAITED_FOR(
-            "TRUE") " THEN 1 END AS is_held FROM item i WHERE is_caused OR is_held) "
-                    "SELECT TOTAL(bytes * is_caused), TOTAL(bytes * is_held), signer, job FROM pinned LEFT "
-                    "JOIN request ON id = cause GROUP BY job, signer";
+        "pinned AS MATERIALIZED (SELECT job, cause, " ITEM_BYTES " AS bytes, " IS_CAUSED
+        " AS is_caused, " IS_HELD " AS is_held FROM item i WHERE is_caused OR is_held) "
+        "SELECT TOTAL(bytes * is_caused), TOTAL(bytes * is_held), (SELECT signer FROM request WHERE id = "
+        "cause) AS requester, job FROM pinned GROUP BY job, requester";
     int outcome;
     sqlite3_stmt *rows = database_prepare(set->database, sql, NULL);
     while (database_next(set->database, rows, &outcome)) {

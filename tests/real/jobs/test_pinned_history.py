@@ -30,33 +30,43 @@ class PinnedHistory(fleet_case.FleetCase):
         fleet.wait_until(lambda: "used up its share" in self.node.run("why", job, status=None).stdout, 180, "its due times are skipped")
 
     def check_shop_goes_on(self):
+        self.check_shop_works()
+        self.assertNotIn("key shop", self.status())
+
+    def check_shop_works(self):
         self.node.run("add", "shop/backup", *self.shop, *fleet.USER, "--every", "1s", "--event", "shop/go", "--", "true")
         fleet.wait_until(lambda: self.node.ended("shop/backup", "ok"), 60, "a due time runs")
         self.node.run("run", "shop/backup", "--wait", *self.shop)
         self.node.run("emit", "shop/go", *self.shop)
-        self.assertNotIn("key shop", self.status())
 
-    def add_waiting_job(self, key):
-        """Adds lab/x, whose upstream results wait for minutes and hold all later history."""
-        self.node.run("add", "lab/up", *key, *fleet.USER, "--", "true")
-        self.node.run("add", "lab/x", *key, *fleet.USER, "--every", "1s", "--after", "lab/up", "--rate", "1", "--busy", "allow", "--shell", LARGE)
-        for _ in range(10):
+    def check_upstream_results_make_way(self, key):
+        self.node.run("add", "lab/up", *self.guest, *fleet.USER, "--", "true")
+        self.node.run("add", "shop/x", *key, *fleet.USER, "--every", "1s", "--after", "lab/up", "--rate", "1", "--busy", "allow", "--shell", LARGE)
+        for _ in range(3):
             self.node.run("run", "lab/up", "--wait", *self.guest)
+        fleet.wait_until(lambda: "its share of the disk" in self.node.run("runs", "shop/x", "--failed").stdout, 120, "they are missed")
+        fleet.wait_until(lambda: not self.node.run("run", "shop/x", "--wait", *key, status=None).returncode, 60, "the job goes on")
 
-    def test_history_after_a_waiting_run(self):
+    def test_upstream_results_that_hold_the_history_of_another_key(self):
         self.start("256K")
-        self.add_waiting_job(self.guest)
-        self.check_is_suspended("lab/x")
-        self.check_shop_goes_on()
+        self.check_upstream_results_make_way(self.shop)
+
+    def test_upstream_results_that_hold_the_history_of_the_owner(self):
+        self.start("256K")
+        self.check_upstream_results_make_way(())
 
     def test_history_of_retries(self):
         self.start("256K")
         self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--retry", "60", "--retry-delay", "1s", "--busy", "allow", "--", "false")
         self.check_is_suspended("lab/x")
+        self.node.run("set", "lab/x", *self.guest, "--", "true")
+        fleet.wait_until(lambda: self.node.ended("lab/x", "ok"), 180, "it runs again once no retry waits")
 
     def test_far_beyond_the_ceiling_the_namespace_is_held_back_and_no_other(self):
         self.start("16M")
-        self.add_waiting_job(self.shop)
+        self.node.run("add", "lab/x", *self.shop, *fleet.USER, "--retry", "1", "--retry-delay", "1h", "--busy", "allow", "--shell", f"{LARGE}; ! mkdir {self.fleet.path('once')}")
+        self.node.run("run", "lab/x")
+        fleet.wait_until(lambda: "retry" in self.node.run("why", "lab/x", status=None).stdout, 60, "the first run awaits its retry")
         for _ in range(150):
             self.node.run("run", "lab/x", "--wait")
         self.shrink()
@@ -102,6 +112,17 @@ class PinnedHistory(fleet_case.FleetCase):
         self.shrink()
         self.expect("key guest")
         self.check_shop_goes_on()
+
+    def test_a_removed_job_holds_back_no_other_namespace(self):
+        self.start("16M")
+        self.node.run("add", "lab/x", *self.shop, *fleet.USER, "--event", "lab/go", "--rate", "600", "--shell", LARGE)
+        for _ in range(70):
+            self.node.run("emit", "lab/go", *self.guest)
+        fleet.wait_until(lambda: len(self.node.ended("lab/x")) == 70, 60, "no run waits")
+        self.node.run("rm", "lab/x", *self.guest)
+        self.shrink()
+        self.expect("key shop")
+        self.check_shop_works()
 
 
 if __name__ == "__main__":

@@ -86,6 +86,7 @@ struct backlogs {
     struct share_accounts shares;       // see backlog_share.h
     struct {                            // the history that cannot be pruned
         struct pinned_count last, next; // of the last query, and of the one in progress
+        int64_t counted_ms;             // wall time of the last
         bool is_counting;
         struct timeout timer;
     } pinned;

@@ -69,14 +69,15 @@ bool backlog_share_fills(const struct share_accounts *accounts, const struct nod
            share_is_used_up(accounts, key, (struct share_amount){.bytes = budget_bytes});
 }
 
-bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const struct job *job,
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct job *job,
                            enum backlog_share_level level)
 {
+    const struct node_id *key = &job->spec.signer;
     const uint64_t budget_bytes = backlogs->jobs->self->store_space.size_max_bytes / 16 * level;
-    if (job && job->backlog &&
+    if (job->backlog &&
         backlog_share_fills(&backlogs->shares, key, job->backlog->charge.used.bytes, budget_bytes))
         return true;
-    return pinned_share_reaches(backlogs, key, job ? job->name : NULL, level);
+    return pinned_share_reaches(backlogs, key, job->name, level);
 }
 
 static void set_charge(struct backlogs *backlogs, struct job *job, uint64_t size_bytes)
@@ -112,12 +113,17 @@ void backlog_share_charge(struct backlogs *backlogs, struct job *job)
     set_charge(backlogs, job, size_bytes);
 }
 
-bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
+bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane,
+                         const struct backlog_row *row)
 {
-    if (lane->count + lane->tail_count < 2 || !counts(backlogs, job, lane))
+    if (!counts(backlogs, job, lane))
+        return false;
+    if (pinned_share_sheds(backlogs, job, row))
+        return true;
+    if (lane->count + lane->tail_count < 2)
         return false;
     charge_lane(backlogs, job, lane);
-    return backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_EXCEEDED);
+    return backlog_share_reaches(backlogs, job, BACKLOG_SHARE_EXCEEDED);
 }
 
 bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row)
@@ -132,7 +138,7 @@ bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const str
         charge_lane(backlogs, job, lane);
     }
     const bool has_lane = lane || !job->backlog || job->backlog->lane_count < LANE_COUNT_MAX;
-    if (has_lane && !backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_CEILING))
+    if (has_lane && !backlog_share_reaches(backlogs, job, BACKLOG_SHARE_CEILING))
         return false;
     if (self->now_ms >= backlogs->report_ms) {
         struct reason reason = reason_make(REASON_LOG_BACKLOG_FULL);

@@ -23,15 +23,15 @@ enum backlog_share_level {      // the value is the key's budget, in sixteenths 
 // from another namespace.
 bool backlog_share_is_foreign(const struct backlogs *backlogs, const struct job *job,
                               struct backlog_lane *lane);
-// Returns true if `job` of `key` is held back. With NULL, if all are, for the records of removed jobs.
-bool backlog_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const struct job *job,
-                           enum backlog_share_level level);
+bool backlog_share_reaches(const struct backlogs *backlogs, const struct job *job,
+                           enum backlog_share_level level); // true if the job is held back
 // Returns true if `job_bytes` are at least an equal part of an account that has used up its budget.
 bool backlog_share_fills(const struct share_accounts *accounts, const struct node_id *key, uint64_t job_bytes,
                          uint64_t budget_bytes);
 bool backlog_share_has_limits(const struct backlogs *backlogs, const struct node_id *key);
-// Returns true if the lane's first row must make way. Its last one never does.
-bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane);
+// Returns true if the lane's first `row` must make way. Its last one does only if it holds too much history.
+bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane,
+                         const struct backlog_row *row);
 // Returns true, and reports it, if the row must not be added.
 bool backlog_share_refuses(struct backlogs *backlogs, struct job *job, const struct backlog_row *row);
 // Charges the job's present rows to its key, in place of the earlier ones. The job must have a backlog.

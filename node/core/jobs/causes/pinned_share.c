@@ -4,16 +4,18 @@
 #include <string.h>
 
 #include "crdt/fair_share.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "proto/record/transient_job.h"
 
-enum { RECOUNT_MS = 5 * 60 * 1000 }; // pins end without notice, but the query reads the whole history
+// Pins end without notice. The query reads the whole history, so the pause before the next grows with the
+// store.
+enum { RECOUNT_MIN_MS = 10 * 1000, RECOUNT_MAX_MS = 5 * 60 * 1000, RECOUNT_BYTES_PER_MS = 256 };
 
-// These stand for several jobs in account_of().
-static const char REMOVED_JOBS[] = "", FOREIGN_JOBS[] = "*";
+static const char OTHER_JOBS[] = "*"; // in account_of(), all but the key's present jobs
 
 // Returns the id of the account that itemizes one of the key's jobs or namespaces.
 static struct node_id account_of(const struct node_id *key, struct bytes name)
@@ -35,11 +37,10 @@ static uint64_t item_bytes(const struct share_accounts *accounts, const struct n
     return share_used(accounts, &id).bytes;
 }
 
-static void charge_item(struct share_accounts *accounts, const struct node_id *key, const char *job,
-                        uint64_t size_bytes)
+static void charge(struct share_accounts *accounts, struct node_id id, enum share_class class,
+                   uint64_t size_bytes)
 {
-    share_charge(accounts, &(struct share_owner){account_of(key, bytes_of_text(job)), SHARE_RELEASED},
-                 (struct share_amount){1, size_bytes});
+    share_charge(accounts, &(struct share_owner){id, class}, (struct share_amount){1, size_bytes});
 }
 
 static uint64_t budget_bytes(const struct backlogs *backlogs, enum backlog_share_level level)
@@ -51,15 +52,18 @@ bool pinned_share_reaches(const struct backlogs *backlogs, const struct node_id 
                           enum backlog_share_level level)
 {
     const struct share_accounts *caused = &backlogs->pinned.last.caused;
-    return caused->count && backlog_share_fills(caused, key,
-                                                item_bytes(caused, key, REMOVED_JOBS) +
-                                                    (job ? item_bytes(caused, key, job) : 0),
-                                                budget_bytes(backlogs, level));
+    if (!caused->count)
+        return false;
+    const struct node_id removed = account_of_namespace(key, job);
+    return backlog_share_fills(caused, key, share_used(caused, &removed).bytes + item_bytes(caused, key, job),
+                               budget_bytes(backlogs, level));
 }
 
 bool pinned_share_names_key(const struct backlogs *backlogs, const struct node_id *key)
 {
-    return pinned_share_reaches(backlogs, key, FOREIGN_JOBS, BACKLOG_SHARE_USED_UP);
+    const struct share_accounts *caused = &backlogs->pinned.last.caused;
+    return backlog_share_fills(caused, key, item_bytes(caused, key, OTHER_JOBS),
+                               budget_bytes(backlogs, BACKLOG_SHARE_USED_UP));
 }
 
 struct reason pinned_share_explain_request(const struct backlogs *backlogs, const struct job *job,
@@ -76,16 +80,31 @@ struct reason pinned_share_explain_request(const struct backlogs *backlogs, cons
 }
 
 // A job's history is held only some minutes after it was written, so one job after another could overshoot.
-// Twice the ceiling therefore suspends all of the key's jobs in the namespace.
-bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job)
+// Twice the ceiling therefore concerns all of the key's jobs in the namespace.
+static bool holds(const struct backlogs *backlogs, const struct job *job, enum backlog_share_level level)
 {
     const struct share_accounts *held = &backlogs->pinned.last.held;
     if (!held->count)
         return false;
     const struct node_id owner = account_of_namespace(&job->spec.signer, job->name);
-    const uint64_t ceiling_bytes = budget_bytes(backlogs, BACKLOG_SHARE_CEILING);
-    return share_used(held, &owner).bytes > 2 * ceiling_bytes ||
-           backlog_share_fills(held, &owner, item_bytes(held, &job->spec.signer, job->name), ceiling_bytes);
+    const struct share_amount used = share_used(held, &owner);
+    const uint64_t size_bytes = budget_bytes(backlogs, level);
+    if (used.bytes > 2 * budget_bytes(backlogs, BACKLOG_SHARE_CEILING))
+        return true;
+    return used.bytes >= size_bytes &&
+           item_bytes(held, &job->spec.signer, job->name) * used.count >= size_bytes;
+}
+
+bool pinned_share_sheds(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
+{
+    return row->kind == BACKLOG_UPSTREAM && stamp_wall_ms(row->stamp) < backlogs->pinned.counted_ms &&
+           holds(backlogs, job, BACKLOG_SHARE_EXCEEDED);
+}
+
+bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job)
+{
+    return holds(backlogs, job, BACKLOG_SHARE_CEILING) &&
+           backlog_share_has_limits(backlogs, &job->spec.signer);
 }
 
 // Returns the job's definition, or its last one if it is removed, so that `rm` and a new name gain nothing.
@@ -114,29 +133,30 @@ static void on_row(const struct disk_read *read, const struct event_row *row)
         return;
     const struct node_id definer = table_record_signer(definition),
                          payer = backlog_share_has_limits(backlogs, &requester) ? requester : definer;
-    if (!backlog_share_has_limits(backlogs, &payer))
-        return;
     const bool is_own = node_id_equal(&payer, &definer), is_itemized = job->active && !transient_is_job(name);
-    if (caused_bytes) {
-        share_charge(&count->caused, &(struct share_owner){payer, SHARE_RESTRICTED},
-                     (struct share_amount){1, caused_bytes});
-        charge_item(&count->caused, &payer, is_itemized ? name : REMOVED_JOBS, caused_bytes);
-        if (is_itemized && !is_own)
-            charge_item(&count->caused, &payer, FOREIGN_JOBS, caused_bytes);
+    const struct node_id of_job = account_of(&payer, bytes_of_text(name)),
+                         of_namespace = account_of_namespace(&payer, name);
+    if (caused_bytes && backlog_share_has_limits(backlogs, &payer)) {
+        charge(&count->caused, payer, SHARE_RESTRICTED, caused_bytes);
+        charge(&count->caused, is_itemized ? of_job : of_namespace, SHARE_RELEASED, caused_bytes);
+        if (!is_itemized || !is_own)
+            charge(&count->caused, account_of(&payer, bytes_of_text(OTHER_JOBS)), SHARE_RELEASED,
+                   caused_bytes);
     }
     if (held_bytes && is_own && job->active) { // nothing waits for long after a removal
-        share_charge(&count->held,
-                     &(struct share_owner){account_of_namespace(&payer, name), SHARE_RESTRICTED},
-                     (struct share_amount){1, held_bytes});
-        charge_item(&count->held, &payer, name, held_bytes);
+        charge(&count->held, of_namespace, SHARE_RELEASED, held_bytes);
+        charge(&count->held, of_job, SHARE_RELEASED, held_bytes);
     }
 }
 
-static bool has_full_share(const struct backlogs *backlogs, const struct share_accounts *accounts)
+static bool has_full_share(const struct backlogs *backlogs, const struct pinned_count *count)
 {
     const struct share_amount budget = {.bytes = budget_bytes(backlogs, BACKLOG_SHARE_USED_UP)};
-    for (size_t i = 0; i < accounts->count; i++)
-        if (share_is_used_up(accounts, &accounts->items[i].owner.id, budget))
+    for (size_t i = 0; i < count->caused.count; i++)
+        if (share_is_used_up(&count->caused, &count->caused.items[i].owner.id, budget))
+            return true;
+    for (size_t i = 0; i < count->held.count; i++)
+        if (share_reaches(count->held.items[i].used, budget))
             return true;
     return false;
 }
@@ -152,8 +172,15 @@ static void on_done(const struct disk_read *read)
     *last = backlogs->pinned.next;
     backlogs->pinned.next = (struct pinned_count){0};
     backlogs->pinned.is_counting = false;
-    if (has_full_share(backlogs, &last->caused) || has_full_share(backlogs, &last->held))
-        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + RECOUNT_MS, start_count, backlogs);
+    backlogs->pinned.counted_ms = self->wall_ms;
+    JOBS_FOR_EACH (i, backlogs->jobs)
+        if (backlogs->jobs->items[i]->backlog &&
+            holds(backlogs, backlogs->jobs->items[i], BACKLOG_SHARE_EXCEEDED))
+            backlog_wake(backlogs, backlogs->jobs->items[i], 0);
+    const uint64_t pause_ms = MIN_OF(RECOUNT_MIN_MS + self->store_space.size_max_bytes / RECOUNT_BYTES_PER_MS,
+                                     (uint64_t)RECOUNT_MAX_MS);
+    if (has_full_share(backlogs, last))
+        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms + pause_ms, start_count, backlogs);
 }
 
 static void start_count(void *context, struct timeout *timer)

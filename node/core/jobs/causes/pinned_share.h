@@ -5,10 +5,13 @@
 // - Caused: the run's request or event has not expired. A request of a key with limits is charged to that
 // key,
 //   and all else to the key that defined the job. A full share refuses further causes (backlog_share.h).
-// - Held: the record follows a waiting run or retry of its job. Due times add to that without any cause, so
+// - Held: the record follows a waiting run or retry of its job. Due times add to that without any cause. So
 // the
-//   job is suspended instead. Whoever may trigger a job can make a run wait, so each namespace counts by
-//   itself.
+//   waiting upstream results are given up, which others can cause, and if that is not enough, the job is
+//   suspended.
+//
+// Keys that share a namespace can fill each other's shares there, which must not reach their other
+// namespaces.
 //
 // Either budget is four times that of the waiting runs.
 #ifndef NODE_CORE_JOBS_CAUSES_PINNED_SHARE_H
@@ -16,8 +19,8 @@
 
 #include "node/core/jobs/causes/backlog_share.h"
 
-// Returns true if what `key` has caused holds back `job`, a full name. With NULL, if it holds back all jobs,
-// for the records of removed and one-off jobs.
+// Returns true if what `key` has caused holds back `job`, a full name. The records of removed and one-off
+// jobs count for all jobs of their namespace, and alone for "NAMESPACE/".
 bool pinned_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const char *job,
                           enum backlog_share_level level);
 // Returns true if `status` must name the key, because other jobs than its present ones fill its share.
@@ -26,6 +29,10 @@ bool pinned_share_names_key(const struct backlogs *backlogs, const struct node_i
 // an empty reason. Many requests can be accepted before their runs are counted.
 struct reason pinned_share_explain_request(const struct backlogs *backlogs, const struct job *job,
                                            const struct hash *cause);
+// Returns true if the waiting `row` must be given up, because it holds too much history. The job's key may
+// have no limits.
+bool pinned_share_sheds(const struct backlogs *backlogs, const struct job *job,
+                        const struct backlog_row *row);
 // Returns true if the job's held records have reached the ceiling. It must then start nothing.
 bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job);
 

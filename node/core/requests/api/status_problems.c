@@ -419,7 +419,7 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     JOBS_FOR_EACH (i, backlogs->jobs) {
         const struct job *job = backlogs->jobs->items[i];
         if (job->row && (pinned_share_suspends(backlogs, job) ||
-                         backlog_share_reaches(backlogs, &job->spec.signer, job, BACKLOG_SHARE_USED_UP)))
+                         backlog_share_reaches(backlogs, job, BACKLOG_SHARE_USED_UP)))
             problem_add(found, problem_about(CONTROL_OF_JOB, job->name),
                         share_explain(&SHARE_BACKLOG, "job", job->name));
     }

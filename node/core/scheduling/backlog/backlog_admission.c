@@ -127,7 +127,7 @@ static struct decision wait_or_shed(const struct pass *pass, const struct backlo
                                     enum reason_code wait)
 {
     if (!schedule_can_claim(pass->schedule, pass->job) ||
-        !backlog_share_sheds(&pass->schedule->backlogs, pass->job, pass->lane))
+        !backlog_share_sheds(&pass->schedule->backlogs, pass->job, pass->lane, row))
         return waits(wait);
     return close_row(pass, row, LEDGER_MISSED, share_explain(&SHARE_BACKLOG, "job", pass->job->name).packed);
 }

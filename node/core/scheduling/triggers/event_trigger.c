@@ -6,8 +6,8 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/causes/backlog_share.h"
 #include "node/core/jobs/causes/custom_events.h"
+#include "node/core/jobs/causes/pinned_share.h"
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/blackout_state.h"
@@ -200,10 +200,11 @@ static bool feeds_full_job(struct schedule *schedule, const struct envelope *env
     NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), name) {
         const struct job *job = schedule->jobs->by_index[k];
         if (node_id_equal(&job->spec.signer, &envelope->signer) &&
-            backlog_share_reaches(&schedule->backlogs, &envelope->signer, job, BACKLOG_SHARE_USED_UP))
+            backlog_share_reaches(&schedule->backlogs, job, BACKLOG_SHARE_USED_UP))
             return true;
     }
-    return backlog_share_reaches(&schedule->backlogs, &envelope->signer, NULL, BACKLOG_SHARE_USED_UP);
+    name_join_job(event.namespace_name, "", name);
+    return pinned_share_reaches(&schedule->backlogs, &envelope->signer, name, BACKLOG_SHARE_USED_UP);
 }
 
 int event_trigger_add(struct schedule *schedule, const struct envelope *envelope, enum ingest_origin origin,
