@@ -5,9 +5,12 @@
 
 #include "crdt/node_directory.h"
 
-static bool has_revoked_signer(const struct session *session, const struct directory_record *record)
+// Returns the number of the entry that has revoked the record's signer, or 0.
+static uint64_t revocation_number(const struct session *session, const struct directory_record *record)
 {
-    return authority_log_find_revocation(&session->trust.log, &record->signer) != NULL;
+    const struct authority_log_revocation *revocation =
+        authority_log_find_revocation(&session->trust.log, &record->signer);
+    return revocation ? revocation->number : 0;
 }
 
 static bool is_successor(const struct directory *directory, const struct directory_node *node)
@@ -16,7 +19,7 @@ static bool is_successor(const struct directory *directory, const struct directo
          (other = directory_next_named(directory, node->name, other));)
         if (other != node && (other->is_expelled || !other->has_weak_name))
             return true;
-    return node->admission->invite->body.invite.expels.size > 0;
+    return node->admission && node->admission->invite->body.invite.expels.size > 0;
 }
 
 static bool has_label(const struct labels *labels, const struct label *label)
@@ -24,58 +27,94 @@ static bool has_label(const struct labels *labels, const struct label *label)
     return labels_cover(labels, &(struct labels){label, 1});
 }
 
-static bool is_acceptance(const struct directory_node *before, const struct node_record *record)
+struct walk { // through the records of a node, in their order
+    const struct session *session;
+    struct revoked_changes *changes;
+    struct directory_node before; // as the last record left it
+    // The first record by a revoked key that is not accepted yet, or NULL, and the latest revocation so far
+    const struct directory_record *doubted;
+    uint64_t revocation_number;
+};
+
+// Until its revocation, a thief can put a record in front of any other, and so make that seem to change
+// nothing.
+static bool is_acceptance(const struct walk *walk, const struct node_record *record)
 {
+    const struct directory_node *before = &walk->before;
     const bool is_drain = record->serial == record->serial >> NODE_RECORD_DRAIN_SHIFT
                                                                   << NODE_RECORD_DRAIN_SHIFT;
-    return !is_drain && before->is_worker == record->is_worker &&
+    if (is_drain || record->authority_number < walk->revocation_number ||
+        before->is_worker != record->is_worker)
+        return false;
+    return public_key_equal(&before->runner_key, &record->runner_key) &&
            before->labels.count == record->labels.count && labels_cover(&before->labels, &record->labels);
 }
 
-// Takes from `record` what may be trusted. That is what a valid key has changed, and whatever takes a right
-// away.
-static void apply(struct revoked_changes *changes, const struct directory_node *before,
-                  const struct node_record *record, bool is_valid)
+// Returns true if `record` may have `label`, or for NULL the role of a peer, from a revoked key.
+static bool is_tainted(const struct walk *walk, const struct directory_record *record,
+                       const struct label *label)
 {
-    struct directory_node *without = &changes->without;
-    const bool accepts = is_valid && is_acceptance(before, record);
+    if (revocation_number(walk->session, record))
+        return true;
+    for (const struct directory_record *each = walk->doubted; each && each != record; each = each->next)
+        if (revocation_number(walk->session, each) &&
+            (label ? has_label(&each->body.node.labels, label) : !each->body.node.is_worker))
+            return true;
+    return false;
+}
+
+// Takes from a node record what may be trusted: what was so before, what a valid key has added, and any loss
+// of a right.
+static void apply(struct walk *walk, const struct directory_record *record)
+{
+    const struct node_record *body = &record->body.node;
+    struct directory_node *without = &walk->changes->without;
+    const uint64_t number = revocation_number(walk->session, record);
     struct label kept[LIMIT_LABEL_COUNT_MAX];
     size_t count = 0;
-    for (const struct label *label = record->labels.items;
-         label < record->labels.items + record->labels.count; label++)
-        if (accepts || has_label(&without->labels, label) || (is_valid && !has_label(&before->labels, label)))
-            kept[count++] = *label;
-    memcpy(changes->labels, kept, count * sizeof *kept);
-    without->labels = (struct labels){changes->labels, count};
-    if (accepts || record->is_worker || (is_valid && before->is_worker))
-        without->is_worker = record->is_worker;
-    if (accepts) {
-        without->name = record->name;
-        changes->is_invited = false;
+    walk->revocation_number = MAX_OF(walk->revocation_number, number);
+    if (number && !walk->doubted)
+        walk->doubted = record;
+    if (!number && is_acceptance(walk, body)) {
+        walk->doubted = NULL;
+        walk->changes->is_invited = false;
+        without->name = body->name;
     }
+    for (const struct label *label = body->labels.items; label < body->labels.items + body->labels.count;
+         label++)
+        if (has_label(&without->labels, label) || !is_tainted(walk, record, label))
+            kept[count++] = *label;
+    memcpy(walk->changes->labels, kept, count * sizeof *kept);
+    without->labels = (struct labels){walk->changes->labels, count};
+    without->is_worker = body->is_worker || (without->is_worker && is_tainted(walk, record, NULL));
 }
 
 void revoked_changes_find(const struct session *session, const struct directory_node *node,
                           struct revoked_changes *ret)
 {
-    struct directory_node before = {0};
+    struct walk walk = {.session = session, .changes = ret};
+    const struct directory_record *origin = node->admission ? node->admission->invite : node->records;
+    walk.revocation_number = origin ? revocation_number(session, origin) : 0;
     ret->without = *node;
-    ret->is_invited = node->admission && has_revoked_signer(session, node->admission->invite);
+    ret->is_invited = walk.revocation_number != 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;
-        const struct node_record *body = &record->body.node;
-        if (!before.name)
-            ret->without = before = directory_node_before(node, &record->id);
-        const bool is_first = !before.name; // a node without an admission
-        if (!is_first)
-            apply(ret, &before, body, !has_revoked_signer(session, record));
-        before.name = body->name;
-        before.labels = body->labels;
-        before.is_worker = body->is_worker;
-        if (is_first)
-            ret->without = before;
+        if (node->admission && !walk.before.name)
+            ret->without = walk.before = directory_node_before(node, &record->id);
+        if (record != origin)
+            apply(&walk, record);
+        walk.before.name = record->body.node.name;
+        walk.before.labels = record->body.node.labels;
+        walk.before.is_worker = record->body.node.is_worker;
+        walk.before.runner_key = record->body.node.runner_key;
+        if (record == origin) { // the node has no admission
+            ret->without.name = walk.before.name;
+            ret->without.labels = walk.before.labels;
+            ret->without.is_worker = walk.before.is_worker;
+        }
     }
+    ret->is_doubted = ret->is_invited || walk.doubted;
     ret->has_taken_name = strcmp(ret->without.name, node->name) != 0 ||
                           (ret->is_invited && is_successor(&session->directory, node));
 }

@@ -13,7 +13,8 @@ struct revoked_changes { // borrows from the node, and must not be copied
     struct directory_node
         without; // the node without the name, labels and promotion that revoked keys gave it
     struct label labels[LIMIT_LABEL_COUNT_MAX]; // storage for `without`
-    bool is_invited;                            // a revoked key invited the node
+    bool is_doubted;                            // anything by a revoked key is not accepted yet
+    bool is_invited;                            // a revoked key invited or added the node
     bool has_taken_name; // a revoked key renamed it, or invited it under the name of another node
 };
 

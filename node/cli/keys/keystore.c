@@ -308,9 +308,18 @@ int keystore_change_passphrase(const char *path, bool is_sealed)
     SUDO_ENTER_KEYS(path);
     CLEANUP(keystore_wipe) struct keystore_key key = {0};
     char *passphrase = NULL;
-    AUTO_FREE char *target = realpath(path, NULL);
+    struct stat named, found;
+    const int file = safe_path_open_file(path);
+    const bool is_open = file >= 0 && fstat(file, &named) == 0;
+    AUTO_FREE char *target = is_open ? realpath(path, NULL) : NULL;
+    const int error = errno;
+    if (file >= 0)
+        close(file);
     if (!target)
-        return print_failure("the key file %s cannot be read: %s", path, strerror(errno));
+        return print_failure("the key file %s cannot be read: %s", path, strerror(error));
+    if (lstat(target, &found) || found.st_dev != named.st_dev || found.st_ino != named.st_ino)
+        return print_failure("%s was replaced while it was being opened; check who can write to its folder",
+                             path);
     RETURN_IF_ERROR(keystore_load(target, &key));
     if (key.is_in_agent)
         return print_failure(

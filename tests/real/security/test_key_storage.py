@@ -133,6 +133,17 @@ class Passwd(fleet_case.FleetCase):
         self.passwd("second", "", "--remove")
         self.assertEqual(self.operator.read_text(), plain)
 
+    @needs.root
+    def test_passwd_follows_no_link_of_another_user(self):
+        root, shared = pathlib.Path(self.fleet.keys, "root.key"), pathlib.Path(self.fleet.path("shared"))
+        shared.mkdir()
+        shared.chmod(0o1777)
+        (shared / "link").symlink_to(root)
+        os.lchown(shared / "link", 65534, 65534)
+        self.fleet.environment["KATYDID_NEW_PASSPHRASE"] = "word"
+        self.one.run("key", "passwd", str(shared / "link"), status=fleet.FAILED)
+        self.assertNotIn("\nsealed ", root.read_text())
+
     @needs.program("strace")
     def test_target_of_a_link_is_replaced_durably(self):
         root, link = pathlib.Path(self.fleet.keys, "root.key"), self.fleet.path("link")

@@ -78,6 +78,16 @@ class RootKeys(Desk):
         shutil.copy(self.recovery, self.fleet.keys)
         self.assertIn("spare-root.key", "".join(self.key_findings()))
 
+    def test_a_thiefs_node_that_the_owner_has_drained_is_named(self):
+        self.fleet.join("two", self.one, start=False)
+        self.one.run("label", "two", "old=yes")
+        entry, thief = self.head(), self.grant_thief(self.one)
+        self.fleet.node("evil").run("join", "-", "--name", "evil", stdin=self.as_thief(self.one, *thief, "invite").stdout)
+        self.one.run("drain", "evil", status=None)
+        notices = " ".join(self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr.split())
+        self.assertIn("the peer evil was labelled, drained", notices)
+        self.assertNotIn("the peer two", notices)
+
     def test_stolen_root_key_is_undone_with_all_that_followed(self):
         two = self.fleet.join("two", self.one)
         self.add_beat()

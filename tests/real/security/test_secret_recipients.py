@@ -84,6 +84,8 @@ class RevokedKey(fleet_case.FleetCase):
         self.assertEqual(nodes, ["hub"])
         self.assertIn("a revoked key gave it", notices)
         self.hub.run("label", "*", "checked=yes")
+        self.hub.run("label", "*", "checked=yes")  # which changes nothing
+        self.hub.run("label", "kiosk", "checked=yes")
         self.hub.run("drain", "kiosk")
         self.hub.run("drain", "kiosk", "--undo")
         self.assertEqual(self.set_secret("STILL", "--where", "role=db")[0], ["hub"])
@@ -115,11 +117,26 @@ class RevokedKey(fleet_case.FleetCase):
         self.plant(self.fleet.join("kiosk", self.hub, start=False), "nas", "lab")
         self.assertIn("from kiosk to nas", self.revoke())
 
-    def test_its_nodes_keep_a_secret_that_is_rotated(self):
+    def test_its_nodes_neither_get_nor_lose_a_rotated_secret_unasked(self):
         self.fleet.node("db").run("join", "-", "--name", "db", stdin=self.hub.run("--operator", self.anna, "invite").stdout)
         self.hub.run("--operator", self.anna, "secret", "set", "PW", "--all", stdin="value")
         self.revoke()
-        self.assertEqual(self.set_secret("PW", "--all")[0], ["db", "hub"])
+        self.assertIn("secret PW is unchanged", self.set_secret("PW", "--all")[1])
+        self.assertEqual(self.set_secret("PW", "--all", "--yes")[0], ["db", "hub"])
+        self.hub.run("secret", "set", "PW", stdin="next")
+
+    def test_its_labels_do_not_stop_a_sync(self):
+        self.hub.run("--operator", self.anna, "label", "hub", "role=db")
+        self.set_secret("PW", "--where", "role=db")
+        self.revoke()
+        self.hub.run("secret", "sync")
+
+    def test_its_labels_are_not_accepted_before_the_revocation(self):
+        self.hub.run("--operator", self.anna, "label", "hub", "role=db")
+        self.hub.run("role", "hub", "peer")
+        self.revoke()
+        self.assertEqual(self.set_secret("PW", "--where", "role=db")[0], [])
+        self.assertIn("(not in effect)", " ".join(self.hub.run("history", "--by", "anna").stdout.split()))
 
     @needs.attacker
     def test_what_its_crafted_record_hides_is_named(self):

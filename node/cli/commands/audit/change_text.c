@@ -547,6 +547,8 @@ static void describe_node(struct session *session, const struct change *change, 
         SAY(out, "(weight %u, secrets sealed to %s)", node.weight, print_hex(&node.runner_key, 16).text);
     else if (node.kept.size)
         SAY(out, "(keeps %s)", print_count(node.kept.size / AUTHORITY_KEPT_SIZE, "admission").text);
+    if (known && !node.is_expelled && !hash_equal(&known->record.hash, &change->id.hash))
+        SAY(out, "%s", "(not in effect)");
     if (node.is_purged || request % 2)
         SAY(out, "(%s)", node.is_purged ? "purged" : "drained");
 }

@@ -1,6 +1,7 @@
 // key_rotate.c - `key rotate` replaces a root key by signing a checkpoint (crdt/root_keys.h), and `key log`
 // shows the entries that the checkpoint will accept or void.
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include "crdt/root_keys.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/sign_gate.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/audit/change_text.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/commands/fleet/min_version.h"
@@ -513,6 +515,27 @@ static void warn_of_revived(const struct rotation *rotation)
                          key->name, key->name);
 }
 
+// An edit of a node copies all of its state, and alone makes it a member. So it outlasts the entries that are
+// now void.
+static void warn_of_edited_nodes(const struct rotation *rotation, uint64_t accepted_number)
+{
+    const struct session *session = &rotation->session;
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        const struct directory_record *edit = NULL;
+        for (const struct directory_record *record = node->records; record; record = record->next)
+            if (record->kind == ENVELOPE_NODE && record->body.node.authority_number > accepted_number &&
+                !authority_log_has_voided(&session->trust.log, &record->signer))
+                edit = record;
+        if (edit && !edit->is_expelling)
+            print_notice(
+                "warning: the %s %s was labelled, drained or given a role after entry %" PRIu64
+                ", so it keeps the membership, role and labels that it had then, even from the thief; "
+                "check `katydid members`, and `katydid expel %s` if it is not yours",
+                edit->body.node.is_worker ? "worker" : "peer", edit->body.node.name, accepted_number,
+                print_hex(&node->id, 4).text);
+    }
+}
+
 int key_replace(const struct command_line *line, bool is_recovery)
 {
     CLEANUP(rotation_deinit) struct rotation rotation = {.is_recovery = is_recovery};
@@ -522,6 +545,10 @@ int key_replace(const struct command_line *line, bool is_recovery)
     const uint64_t rewind_count = log->rewind_count;
     RETURN_IF_ERROR(open_signer(line, &rotation));
     RETURN_IF_ERROR(select_accepted(line, &rotation));
+    const uint64_t accepted_number = rotation.accepted->number;
+    if (command_line_has(line, "head") &&
+        nodes_load(session)) // a thief must not be able to stop the rotation this way
+        print_notice("going on without the nodes; check `katydid members` afterwards");
     survey_operators(line, &rotation);
     keystore_generate(KEYSTORE_ROOT, is_recovery ? "spare-root" : "root", &rotation.successor);
     rotation.successor.fleet = log->fleet;
@@ -549,6 +576,7 @@ int key_replace(const struct command_line *line, bool is_recovery)
                           document_text(rotation.path), "entries", rows),
                 print_rotated(&rotation, rows, log->rewind_count != rewind_count));
     warn_of_revived(&rotation);
+    warn_of_edited_nodes(&rotation, accepted_number);
     return trust_remember_head(&session->trust);
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
@@ -117,6 +118,19 @@ static int report_job_of_matches(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
+// A record that changes nothing would accept what a revoked key has done (client/revoked_changes.h), so none
+// is signed then.
+static int sign_labels(struct session *session, const struct directory_node *node, struct node_record record)
+{
+    struct revoked_changes changes;
+    revoked_changes_find(session, node, &changes);
+    const bool is_same =
+        node->labels.count == record.labels.count && labels_cover(&node->labels, &record.labels);
+    if (is_same && changes.is_doubted && !nodes_has_unvouched_key(session, node))
+        return nodes_check_current(session, node);
+    return nodes_sign_edit(session, node, record);
+}
+
 // Submits nothing unless the change suits every node that matches.
 static int label_matches(const struct command_line *line, struct session *session, const char *pattern)
 {
@@ -134,7 +148,7 @@ static int label_matches(const struct command_line *line, struct session *sessio
         RETURN_IF_ERROR(change_all(line, node, labelling));
         struct node_record record = nodes_record(session, node);
         record.labels = (struct labels){labelling->items, labelling->count};
-        RETURN_IF_ERROR(nodes_sign_edit(session, node, record));
+        RETURN_IF_ERROR(sign_labels(session, node, record));
         json_array_append_new(
             items, json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&record.labels)));
     }
@@ -164,7 +178,7 @@ int commands_label(const struct command_line *line)
     struct labels labels = {labelling.items, labelling.count};
     struct node_record record = nodes_record(&session, node);
     record.labels = labels;
-    RETURN_IF_ERROR(nodes_sign_edit(&session, node, record));
+    RETURN_IF_ERROR(sign_labels(&session, node, record));
     RETURN_IF_ERROR(session_put(&session));
     RESULT_SHOW(json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&labels)),
                 print_labels(node->name, &labels));

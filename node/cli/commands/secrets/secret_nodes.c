@@ -91,20 +91,22 @@ static const char *find_doubt(const json_t *names, const struct directory_node *
     return node->has_restricted_invite ? "a restricted key invited it" : NULL;
 }
 
-// Adds the doubts about a revoked key. After a theft, its new nodes matter most when a secret is rotated.
-static void doubt_revoked(const struct secret_command *command, const struct secret_selection *selection,
+// Adds the doubts about a revoked key. They matter most when a secret is rotated after a theft. A sync keeps
+// the value, so it asks only about new nodes.
+static void doubt_revoked(const struct secret_command *command, const struct secret *secret,
                           struct secret_node *item)
 {
     struct revoked_changes changes;
-    const bool has_value = secret_is_sealed_to(command->entry, &item->node->id);
     revoked_changes_find(&command->session, item->node, &changes);
-    if (changes.has_taken_name || !secret_selects(selection, &changes.without)) {
+    if (changes.has_taken_name || !secret_selects(&secret->selection, &changes.without)) {
         item->doubt = "a revoked key gave it its name, labels or role";
-        item->is_new = true;
-        item->may_be_in_use = has_value;
-    } else if (changes.is_invited && command->entry && !has_value) {
+        item->is_new |= !secret->value_stamp;
+    } else if (changes.is_invited && command->entry && item->is_new) {
         item->doubt = "a revoked key invited it";
+    } else {
+        return;
     }
+    item->may_be_in_use = secret_is_sealed_to(command->entry, &item->node->id);
 }
 
 // Returns true if the signer of the secret's newest version has sealed it to the node. A page that remains
@@ -188,7 +190,7 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
             struct secret_node *item = APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity);
             *item = (struct secret_node){
                 .node = node, .is_new = !was_chosen(before, node), .doubt = find_doubt(names, node)};
-            doubt_revoked(command, &secret->selection, item);
+            doubt_revoked(command, secret, item);
         }
     }
     if (!ret_nodes->count)
