@@ -52,7 +52,9 @@ int backlog_table_settle(struct database *database, const struct series *outcome
     "300 + (SELECT length(envelope) FROM ledger WHERE row = i.ledger) / (SELECT MAX(position) + 1 FROM "     \
     "item WHERE ledger = i.ledger)"
 #define IS_CAUSED "CASE WHEN " PINNED_IS_CAUSED " THEN 1 END"
-#define IS_HELD   "CASE WHEN " PINNED_IS_WAITED_FOR("TRUE") " THEN 1 END"
+// What a downstream job needs is left out, because any key can add one.
+#define IS_HELD                                                                                              \
+    "CASE WHEN " PINNED_IS_HELD("TRUE", SCHEMA_AWAITS_RETRY) " OR " PINNED_FOLLOWS_BACKLOG " THEN 1 END"
 
 // SQLite indexes `request` for a subquery. For a LEFT JOIN, it would scan all of it for each item.
 static int read_pinned(struct result_set *set)

@@ -19,12 +19,12 @@ static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in PINNED_IS_RUN_RE
     ") AND (NOT " SCHEMA_IS_NUMBERED_TASK " OR " PINNED_IS_RUN_RECORD "))"
 
 // True if waiting work may depend on item `i`, according to its job's hold. `among` is a condition on
-// items `e` that holds for all `i`, and bounds the search.
-#define PINNED_IS_HELD(among)                                                                                \
+// items `e` that holds for all `i`, and bounds the search. `awaited` is SCHEMA_IS_AWAITED, or a part of it.
+#define PINNED_IS_HELD(among, awaited)                                                                       \
     "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND (i.last >= h.since AND (h.holds_all OR i.cause "   \
     "IS NOT NULL) OR "                                                                                       \
     "(i.job, i.last) IN (SELECT e.job, e.last FROM hold h CROSS JOIN item e ON e.job = h.job WHERE " among   \
-    " AND " SCHEMA_IS_AWAITED ")))"
+    " AND " awaited ")))"
 // True if deleting item `i` would raise the low-water mark to within a minute of a row of the backlog.
 #define PINNED_FOLLOWS_BACKLOG                                                                               \
     "EXISTS (SELECT 1 FROM backlog b WHERE b.job = i.job AND b.stamp <= (i.last + 60000) << 16)"
@@ -34,9 +34,8 @@ static_assert(LEDGER_MISSED == 3 && LEDGER_SKIPPED == 4, "as in PINNED_IS_RUN_RE
     "EXISTS (SELECT 1" SERIES_FROM_ROUNDS                                                                    \
     "run_cause IS iif(i.run_trigger IS NULL, i.cause, i.run_cause) AND job = i.job AND last BETWEEN "        \
     "i.first AND i.last AND cause IN (" SCHEMA_CAUSES "))"
-// These two end with the run's cause, and with the job's waiting work.
-#define PINNED_IS_CAUSED            "(" PINNED_ANSWERS_CAUSE " OR " PINNED_IS_RETRIED ")"
-#define PINNED_IS_WAITED_FOR(among) "(" PINNED_IS_HELD(among) " OR " PINNED_FOLLOWS_BACKLOG ")"
-#define PINNED_ITEM(among)          "(" PINNED_IS_CAUSED " OR " PINNED_IS_WAITED_FOR(among) ")"
+#define PINNED_IS_CAUSED "(" PINNED_ANSWERS_CAUSE " OR " PINNED_IS_RETRIED ")"
+#define PINNED_ITEM(among)                                                                                   \
+    "(" PINNED_IS_CAUSED " OR " PINNED_IS_HELD(among, SCHEMA_IS_AWAITED) " OR " PINNED_FOLLOWS_BACKLOG ")"
 
 #endif

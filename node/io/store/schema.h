@@ -114,8 +114,8 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 
 // True if waiting work depends on item `e` of the job with the hold `h`: as a failure that may be retried, or
 // as the result that an unfinished downstream run has to show.
+#define SCHEMA_AWAITS_RETRY "e.last >= h.since AND e." SCHEMA_IS_UNSUCCESSFUL
 #define SCHEMA_IS_AWAITED                                                                                    \
-    "(e.last >= h.since AND e." SCHEMA_IS_UNSUCCESSFUL " OR "                                                \
-    "instr(h.records, (SELECT id FROM ledger WHERE row = e.ledger)))"
+    "(" SCHEMA_AWAITS_RETRY " OR instr(h.records, (SELECT id FROM ledger WHERE row = e.ledger)))"
 
 #endif

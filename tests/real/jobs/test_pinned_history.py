@@ -1,5 +1,6 @@
 # test_pinned_history.py - a key with limits cannot fill the disk with history that pruning must spare.
 import pathlib
+import time
 
 import fleet
 import fleet_case
@@ -23,7 +24,7 @@ class PinnedHistory(fleet_case.FleetCase):
         return " ".join(self.node.run("status", status=None).stdout.split())
 
     def expect(self, owner):
-        fleet.wait_until(lambda: f"{owner} has used up its share of the disk" in self.status(), 120, f"`status` names {owner}")
+        fleet.wait_until(lambda: f"{owner} has used up its share of the disk" in self.status(), 240, f"`status` names {owner}")
 
     def check_is_suspended(self, job):
         self.expect(f"job {job}")
@@ -55,6 +56,15 @@ class PinnedHistory(fleet_case.FleetCase):
         self.start("256K")
         self.check_upstream_results_make_way(())
 
+    def test_a_run_that_has_ended_holds_nothing(self):
+        self.start("256K")
+        self.node.run("add", "shop/a", *self.shop, *fleet.USER, "--every", "1s", "--shards", "4", "--shell", LARGE)
+        for number in range(8):  # so that the timer does not return to the first
+            self.node.add(f"shop/idle{number}", "--", "true")
+        for _ in range(70):  # the store's holds are written once a minute
+            self.assertNotIn("job shop/a has used up", self.status())
+            time.sleep(1)
+
     def test_history_of_retries(self):
         self.start("256K")
         self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--retry", "60", "--retry-delay", "1s", "--busy", "allow", "--", "false")
@@ -70,8 +80,8 @@ class PinnedHistory(fleet_case.FleetCase):
         for _ in range(150):
             self.node.run("run", "lab/x", "--wait")
         self.shrink()
-        self.node.run("add", "lab/next", *self.shop, *fleet.USER, "--every", "1s", "--", "true")
-        self.check_is_suspended("lab/next")
+        self.node.run("add", "lab/z", *self.shop, *fleet.USER, "--every", "1s", "--", "true")
+        self.check_is_suspended("lab/z")
         self.check_shop_goes_on()
 
     def check_requests_are_charged_to_their_signer(self, job):

@@ -18,6 +18,7 @@
 #include "node/ledger/definition_validator.h"
 #include "node/os/clock.h"
 #include "proto/base/typo_suggestion.h"
+#include "proto/record/record_batch_framing.h"
 
 // ---- selecting the key ----
 
@@ -49,6 +50,7 @@ struct revoking {
     json_t *batches;     // names of the batches in which the key has unfinished tasks
     json_t *execs;       // names of the key's `exec` commands that have not expired
     struct revocation revocation;
+    struct buffer entries;      // owned; the signed revocation, as a batch of records
     struct adoption *adoptions; // owned; one for each record of the session
     size_t adoption_count, adoption_capacity;
     size_t put_count; // adoptions that the agent has accepted or refused
@@ -328,8 +330,11 @@ static int put_revocation(struct revoking *revoking)
     RETURN_IF_ERROR(revocation_gather(session, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
     const int status = put_records(session, first, session->record_count - first);
-    while (session->record_count > first)
-        buffer_deinit(&session->records[--session->record_count]);
+    for (size_t i = first; i < session->record_count; i++) {
+        record_batch_add(&revoking->entries, buffer_view(&session->records[i]));
+        buffer_deinit(&session->records[i]);
+    }
+    session->record_count = first;
     return status;
 }
 
@@ -502,8 +507,8 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     json_object_set_new(revoking->result, "name", json_string(revoking->name));
     json_object_set_new(revoking->result, "id", document_hex(&revoking->id, sizeof revoking->id));
     RESULT_SHOW(json_incref(revoking->result), print_revoked(revoking));
-    revocation_warn_of_nodes(line);
     (void)key_replace_crafted(line, session, &revoking->id);
+    revocation_warn_of_nodes(session, buffer_view(&revoking->entries));
     if (!has_others(revoking))
         print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
                      "authorize it with `katydid key grant`, and sign with `--operator FILE`");
@@ -538,6 +543,7 @@ int key_revoke(const struct command_line *line)
     json_decref(revoking.result);
     free(revoking.revocation.keep);
     free(revoking.adoptions);
+    buffer_deinit(&revoking.entries);
     key_root_close(&revoking.root);
     session_close(&revoking.session);
     return status;

@@ -11,6 +11,7 @@
 #include "node/cli/output/result.h"
 #include "node/os/clock.h"
 #include "proto/base/version.h"
+#include "proto/record/record_batch_framing.h"
 
 // Returns false if the admission is not to be listed. A revocation also lists those that are void now, so
 // that they return if their inviter does.
@@ -198,13 +199,18 @@ static void warn_of_node(const struct session *session, const struct directory_n
                      changes.without.name, id.text);
 }
 
-void revocation_warn_of_nodes(const struct command_line *line)
+void revocation_warn_of_nodes(struct session *session, struct bytes entries)
 {
-    CLEANUP(session_close) struct session session = {0};
-    if (session_open(line, &session) || nodes_load(&session))
+    struct reader reader = reader_of(entries);
+    uint64_t needed;
+    for (struct bytes entry; record_batch_next(&reader, &entry);)
+        (void)!authority_log_add(&session->trust.log, entry, &needed); // the session may have it already
+    directory_deinit(&session->directory);
+    directory_init(&session->directory);
+    if (nodes_load(session))
         return;
-    for (const struct directory_node *node = NULL; (node = directory_next(&session.directory, node));)
-        warn_of_node(&session, node);
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        warn_of_node(session, node);
 }
 
 int revocation_check_view(struct session *session)

@@ -34,9 +34,9 @@ int revocation_select_restored(const struct command_line *line, bool as_peer, st
 bool revocation_check_restored(const struct session *session, const struct revocation *revocation,
                                const struct node_id *key);
 // Names the nodes that revoked keys have renamed, promoted or put in another's place. The user knows their
-// names, so a list of names would hide them. Loads the nodes anew, because a revocation that voids one record
-// can bring an earlier one into effect.
-void revocation_warn_of_nodes(const struct command_line *line);
+// names, so a list of names would hide them. Adds `entries`, a batch of records, to the session's log. Loads
+// the nodes anew, because a revocation that voids one record can bring an earlier one into effect.
+void revocation_warn_of_nodes(struct session *session, struct bytes entries);
 // Fails on a worker, whose list would leave out the jobs and nodes that it does not know, and so make them
 // void.
 int revocation_check_view(struct session *session);

@@ -81,13 +81,15 @@ struct pinned_count { // see pinned_share.h
 
 struct backlogs {
     struct jobs *jobs;
-    timer_callback *admit; // examines the backlog whose timer has expired
+    timer_callback *admit;                                    // examines the backlog whose timer has expired
+    void (*renew_hold)(void *context, const struct job *job); // calls retention_trim()
     void *context;
     struct share_accounts shares;       // see backlog_share.h
     struct {                            // the history that cannot be pruned
         struct pinned_count last, next; // of the last query, and of the one in progress
         int64_t counted_ms;             // wall time of the last
         bool is_counting;
+        bool has_renewed; // the count follows a renewal of the holds
         struct timeout timer;
     } pinned;
     uint64_t report_ms; // monotonic time from which a refused row is reported again

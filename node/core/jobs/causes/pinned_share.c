@@ -81,9 +81,10 @@ struct reason pinned_share_explain_request(const struct backlogs *backlogs, cons
 
 // A job's history is held only some minutes after it was written, so one job after another could overshoot.
 // Twice the ceiling therefore concerns all of the key's jobs in the namespace.
-static bool holds(const struct backlogs *backlogs, const struct job *job, enum backlog_share_level level)
+static bool holds(const struct backlogs *backlogs, const struct pinned_count *count, const struct job *job,
+                  enum backlog_share_level level)
 {
-    const struct share_accounts *held = &backlogs->pinned.last.held;
+    const struct share_accounts *held = &count->held;
     if (!held->count)
         return false;
     const struct node_id owner = account_of_namespace(&job->spec.signer, job->name);
@@ -98,12 +99,12 @@ static bool holds(const struct backlogs *backlogs, const struct job *job, enum b
 bool pinned_share_sheds(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
 {
     return row->kind == BACKLOG_UPSTREAM && stamp_wall_ms(row->stamp) < backlogs->pinned.counted_ms &&
-           holds(backlogs, job, BACKLOG_SHARE_EXCEEDED);
+           holds(backlogs, &backlogs->pinned.last, job, BACKLOG_SHARE_EXCEEDED);
 }
 
 bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job)
 {
-    return holds(backlogs, job, BACKLOG_SHARE_CEILING) &&
+    return holds(backlogs, &backlogs->pinned.last, job, BACKLOG_SHARE_CEILING) &&
            backlog_share_has_limits(backlogs, &job->spec.signer);
 }
 
@@ -161,6 +162,22 @@ static bool has_full_share(const struct backlogs *backlogs, const struct pinned_
     return false;
 }
 
+// The store's holds are up to a round of the retention timer old, so all history since a run that has long
+// ended may seem held. Renews those of the jobs that `count` would hold back. Returns true if there are any.
+static bool renew_holds(struct backlogs *backlogs, const struct pinned_count *count)
+{
+    bool has_renewed = false;
+    JOBS_FOR_EACH (i, backlogs->jobs) {
+        const struct job *job = backlogs->jobs->items[i];
+        if (!job->row || !holds(backlogs, count, job, BACKLOG_SHARE_EXCEEDED) ||
+            !item_bytes(&count->held, &job->spec.signer, job->name))
+            continue;
+        backlogs->renew_hold(backlogs->context, job);
+        has_renewed = true;
+    }
+    return has_renewed;
+}
+
 static timer_callback start_count;
 
 static void on_done(const struct disk_read *read)
@@ -168,14 +185,21 @@ static void on_done(const struct disk_read *read)
     struct backlogs *backlogs = read->context;
     struct self *self = backlogs->jobs->self;
     struct pinned_count *last = &backlogs->pinned.last;
+    backlogs->pinned.is_counting = false;
+    backlogs->pinned.has_renewed =
+        !backlogs->pinned.has_renewed && renew_holds(backlogs, &backlogs->pinned.next);
+    if (backlogs->pinned.has_renewed) {
+        pinned_count_deinit(&backlogs->pinned.next);
+        timer_start(&self->timers, &backlogs->pinned.timer, self->now_ms, start_count, backlogs);
+        return;
+    }
     pinned_count_deinit(last);
     *last = backlogs->pinned.next;
     backlogs->pinned.next = (struct pinned_count){0};
-    backlogs->pinned.is_counting = false;
     backlogs->pinned.counted_ms = self->wall_ms;
     JOBS_FOR_EACH (i, backlogs->jobs)
         if (backlogs->jobs->items[i]->backlog &&
-            holds(backlogs, backlogs->jobs->items[i], BACKLOG_SHARE_EXCEEDED))
+            holds(backlogs, last, backlogs->jobs->items[i], BACKLOG_SHARE_EXCEEDED))
             backlog_wake(backlogs, backlogs->jobs->items[i], 0);
     const uint64_t pause_ms = MIN_OF(RECOUNT_MIN_MS + self->store_space.size_max_bytes / RECOUNT_BYTES_PER_MS,
                                      (uint64_t)RECOUNT_MAX_MS);

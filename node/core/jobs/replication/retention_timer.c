@@ -96,7 +96,7 @@ static void forget_pruned(const struct ledger *ledger, struct job *job)
     }
 }
 
-static void trim(struct ledger *ledger, struct trigger_sources *sources, const char *name)
+void retention_trim(struct ledger *ledger, struct trigger_sources *sources, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer needed = {0};
     completions_list_needed(sources, name, &needed);
@@ -139,5 +139,5 @@ void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources)
         if (retention_is_long_deleted(ledger, row))
             retention_forget(ledger, name);
         else
-            trim(ledger, sources, name);
+            retention_trim(ledger, sources, name);
 }

@@ -21,6 +21,8 @@ struct retention {
     char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle
 };
 
+// Prunes one job out of turn, and tells the store which of its records are still needed.
+void retention_trim(struct ledger *ledger, struct trigger_sources *sources, const char *name);
 // Call once per minute.
 void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources);
 

@@ -15,6 +15,7 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/replication/catch_up_turns.h"
+#include "node/core/jobs/replication/retention_timer.h"
 #include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/concurrency_policy.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
@@ -558,9 +559,16 @@ static void admit(void *context, struct timeout *timer)
         schedule_job(schedule, job);
 }
 
+static void renew_hold(void *context, const struct job *job)
+{
+    struct schedule *schedule = context;
+    retention_trim(schedule->ledger, schedule->sources, job->name);
+}
+
 void backlog_admission_init(struct schedule *schedule, const struct backlog_source *const *sources)
 {
-    schedule->backlogs = (struct backlogs){.jobs = schedule->jobs, .admit = admit, .context = schedule};
+    schedule->backlogs = (struct backlogs){
+        .jobs = schedule->jobs, .admit = admit, .renew_hold = renew_hold, .context = schedule};
     schedule->backlog_sources = sources;
 }
 

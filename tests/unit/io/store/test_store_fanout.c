@@ -240,6 +240,33 @@ static void a_hold_keeps_a_failed_run_at_the_size_limit(void **state)
     support_rows_deinit(&rows);
 }
 
+static size_t count_charged(struct effect_write *hold)
+{
+    struct support_rows rows;
+    support_store_write(fixture, hold);
+    support_store_query(fixture, &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_PINNED, .job = ""},
+                        &rows);
+    const size_t count = rows.count;
+    support_rows_deinit(&rows);
+    return count;
+}
+
+static void a_job_is_charged_for_its_retries_but_not_for_its_downstream_jobs(void **state)
+{
+    (void)state;
+    struct buffer body = {0};
+    const struct ledger_occurrence due = support_due("p", SUPPORT_WALL_MS);
+    const struct ledger_result result = support_result(&due, LEDGER_FAILED);
+    ledger_results_encode(&result, 1, &body);
+    const struct hash id = support_store_sign(fixture, 1, ENVELOPE_RESULT, &body);
+    assert_int_equal(count_charged(&(struct effect_write){
+                         .kind = EFFECT_WRITE_RETAIN, .job = "main/p", .value = bytes_of(&id, sizeof id)}),
+                     0);
+    assert_int_equal(count_charged(&(struct effect_write){
+                         .kind = EFFECT_WRITE_RETAIN, .job = "main/p", .after_ms = SUPPORT_WALL_MS}),
+                     1);
+}
+
 static struct ledger_result task_result(int64_t due_ms, unsigned node, enum ledger_status status)
 {
     struct ledger_occurrence task = support_due("p", due_ms);
@@ -375,6 +402,8 @@ int main(void)
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_hold_keeps_a_failed_run_at_the_size_limit, support_store_set_up,
                                         support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_job_is_charged_for_its_retries_but_not_for_its_downstream_jobs,
+                                        support_store_set_up, support_store_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
