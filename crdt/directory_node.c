@@ -146,6 +146,11 @@ bool directory_node_is_selected(const struct directory_node *node, const struct 
     return definition_selects(definition, node->name, &node->labels, node->is_worker);
 }
 
+const char *directory_node_first_name(const struct directory_node *node)
+{
+    return node->admission ? node->admission->body.admission.name : node->records->body.node.name;
+}
+
 int64_t directory_node_joined_ms(const struct directory_node *node)
 {
     int64_t joined_ms = 0;

@@ -70,6 +70,8 @@ bool directory_node_fires(const struct directory_node *node, const struct defini
                           const struct definition_trigger *trigger);
 // Returns true if the definition selects the node by its current name, labels and role.
 bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition);
+// Returns the name with which the node joined or was added. Borrowed from the node.
+const char *directory_node_first_name(const struct directory_node *node);
 // Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.
 int64_t directory_node_joined_ms(const struct directory_node *node);
 // Returns the time in Unix ms since which the node has had all `wanted` labels without interruption, or 0 if

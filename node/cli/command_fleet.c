@@ -331,8 +331,9 @@ static const struct command COMMANDS[] = {
             .details = "K=V sets a label and K- removes it. In NODE, * and ? are wildcards."),
     COMMAND("role", commands_role, "NODE peer|worker", 2, 2, "make a node a peer or a worker",
             .example = "role gw-1 worker", COMMAND_OPTIONS(ROLE),
-            .details =
-                "A worker runs only jobs with --workers or pinned to it, and has no say on other jobs."),
+            .details = "A worker runs only jobs with --workers or pinned to it, and has no say on other "
+                       "jobs. Naming the present role accepts the name and labels that a revoked key gave "
+                       "the node; NODE may then be a pattern."),
     COMMAND("default-user", commands_default_user, "[NAME]", 0, 1,
             "show or choose the user of jobs and commands that name none", .example = "default-user deploy",
             COMMAND_OPTIONS(DEFAULT_USER)),

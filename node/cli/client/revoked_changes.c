@@ -13,8 +13,13 @@ static uint64_t revocation_number(const struct session *session, const struct di
     return revocation ? revocation->number : 0;
 }
 
-static bool is_successor(const struct directory *directory, const struct directory_node *node)
+static bool is_successor(const struct session *session, const struct directory_node *node)
 {
+    const struct directory *directory = &session->directory;
+    for (const struct directory_node *other = NULL;
+         session->has_renamed_node && (other = directory_next(directory, other));)
+        if (strcmp(other->name, node->name) != 0 && strcmp(directory_node_first_name(other), node->name) == 0)
+            return true;
     for (const struct directory_node *other = NULL;
          (other = directory_next_named(directory, node->name, other));)
         if (other != node && (other->is_expelled || !other->has_weak_name))
@@ -115,8 +120,8 @@ void revoked_changes_find(const struct session *session, const struct directory_
         }
     }
     ret->is_doubted = ret->is_invited || walk.doubted;
-    ret->has_taken_name = strcmp(ret->without.name, node->name) != 0 ||
-                          (ret->is_invited && is_successor(&session->directory, node));
+    ret->has_taken_name =
+        strcmp(ret->without.name, node->name) != 0 || (ret->is_invited && is_successor(session, node));
 }
 
 struct print_text revoked_changes_remedy(const struct directory_node *node)

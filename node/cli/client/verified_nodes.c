@@ -127,6 +127,7 @@ int nodes_load(struct session *session)
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (!lacks_holder(session, node->name))
             remember_holder(session, node);
+        session->has_renamed_node |= strcmp(directory_node_first_name(node), node->name) != 0;
         for (const struct directory_record *record = node->records; record; record = record->next)
             if (record->kind == ENVELOPE_NODE)
                 seen_add_node(session->trust.seen, &node->id, &record->signer,

@@ -309,14 +309,13 @@ int keystore_change_passphrase(const char *path, bool is_sealed)
     CLEANUP(keystore_wipe) struct keystore_key key = {0};
     char *passphrase = NULL;
     struct stat named, found;
-    const int file = safe_path_open_file(path);
-    const bool is_open = file >= 0 && fstat(file, &named) == 0;
-    AUTO_FREE char *target = is_open ? realpath(path, NULL) : NULL;
-    const int error = errno;
-    if (file >= 0)
-        close(file);
-    if (!target)
-        return print_failure("the key file %s cannot be read: %s", path, strerror(error));
+    CLEANUP(safe_path_close)
+    struct safe_path safe = {.use = SAFE_PATH_READ, .is_for_user = true, .folder = -1};
+    if (!safe_path_open(&safe, path))
+        return print_failure("the key file %s cannot be read: %s", path, safe.error);
+    AUTO_FREE char *target = realpath(path, NULL);
+    if (!target || fstatat(safe.folder, safe.name, &named, AT_SYMLINK_NOFOLLOW))
+        return print_failure("the key file %s cannot be read: %s", path, strerror(errno));
     if (lstat(target, &found) || found.st_dev != named.st_dev || found.st_ino != named.st_ino)
         return print_failure("%s was replaced while it was being opened; check who can write to its folder",
                              path);

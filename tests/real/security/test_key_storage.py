@@ -143,6 +143,8 @@ class Passwd(fleet_case.FleetCase):
         self.fleet.environment["KATYDID_NEW_PASSPHRASE"] = "word"
         self.one.run("key", "passwd", str(shared / "link"), status=fleet.FAILED)
         self.assertNotIn("\nsealed ", root.read_text())
+        os.mkfifo(shared / "pipe", 0o600)
+        self.one.run("key", "passwd", str(shared / "pipe"), status=fleet.FAILED)
 
     @needs.program("strace")
     def test_target_of_a_link_is_replaced_durably(self):

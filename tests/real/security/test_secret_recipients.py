@@ -125,6 +125,23 @@ class RevokedKey(fleet_case.FleetCase):
         self.assertEqual(self.set_secret("PW", "--all", "--yes")[0], ["db", "hub"])
         self.hub.run("secret", "set", "PW", stdin="next")
 
+    def test_its_labels_are_accepted_in_one_command_and_inherited_only_then(self):
+        self.fleet.join("kiosk", self.hub, start=False)
+        self.hub.run("--operator", self.anna, "label", "*", "role=db")
+        self.assertIn("has labelled 2 nodes", self.revoke())
+        self.assertIn("would inherit", " ".join(self.hub.run("invite", "--replace", "kiosk", status=fleet.FAILED).stderr.split()))
+        self.hub.run("role", "*", "peer")
+        self.hub.run("invite", "--replace", "kiosk")
+        self.assertEqual(self.set_secret("PW", "--where", "role=db")[0], ["hub", "kiosk"])
+
+    @needs.attacker
+    def test_its_node_gets_nothing_under_the_name_of_one_that_it_renamed(self):
+        nas = self.fleet.join("nas", self.hub, start=False)
+        self.plant(nas, "old", "lab")
+        self.fleet.node("evil").run("join", "-", "--name", "nas", stdin=self.hub.run("--operator", self.anna, "invite").stdout)
+        self.assertIn("given the name nas to another node", self.revoke())
+        self.assertEqual(self.set_secret("PW", "--node", "nas")[0], [])
+
     def test_its_labels_do_not_stop_a_sync(self):
         self.hub.run("--operator", self.anna, "label", "hub", "role=db")
         self.set_secret("PW", "--where", "role=db")
@@ -136,7 +153,7 @@ class RevokedKey(fleet_case.FleetCase):
         self.hub.run("role", "hub", "peer")
         self.revoke()
         self.assertEqual(self.set_secret("PW", "--where", "role=db")[0], [])
-        self.assertIn("(not in effect)", " ".join(self.hub.run("history", "--by", "anna").stdout.split()))
+        self.assertIn("(not the node's newest record)", " ".join(self.hub.run("history", "--by", "anna").stdout.split()))
 
     @needs.attacker
     def test_what_its_crafted_record_hides_is_named(self):
@@ -150,6 +167,7 @@ class RevokedKey(fleet_case.FleetCase):
         self.fleet.join("own", self.hub, start=False)
         self.fleet.node("late").run("join", "-", "--name", "late", stdin=self.hub.run("--operator", self.anna, "invite").stdout)
         self.revoke()
+        self.assertIn("a revoked key invited it", " ".join(self.hub.run("secret", "sync", status=fleet.FAILED).stderr.split()))
         self.assertEqual(self.set_secret("PW", "--all")[0], ["hub", "own"])
         self.assertEqual(self.set_secret("PW", "--all", "--yes")[0], ["hub", "late", "own"])
 

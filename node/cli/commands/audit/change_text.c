@@ -548,7 +548,7 @@ static void describe_node(struct session *session, const struct change *change, 
     else if (node.kept.size)
         SAY(out, "(keeps %s)", print_count(node.kept.size / AUTHORITY_KEPT_SIZE, "admission").text);
     if (known && !node.is_expelled && !hash_equal(&known->record.hash, &change->id.hash))
-        SAY(out, "%s", "(not in effect)");
+        SAY(out, "%s", "(not the node's newest record)");
     if (node.is_purged || request % 2)
         SAY(out, "(%s)", node.is_purged ? "purged" : "drained");
 }

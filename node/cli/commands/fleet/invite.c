@@ -9,6 +9,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/client/verified_secrets.h"
@@ -115,6 +116,14 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     RETURN_IF_ERROR(nodes_check_current(&inviting->session, node));
     if (node_id_equal(&node->id, &inviting->invite.inviter))
         return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
+    struct revoked_changes changes;
+    revoked_changes_find(&inviting->session, node, &changes);
+    const bool inherits_label =
+        !inviting->invite.labels.count && changes.without.labels.count < node->labels.count;
+    if (inherits_label || (!inviting->invite.is_worker && changes.without.is_worker && !node->is_worker))
+        return print_failure("a revoked key gave %s a label or its role, which the new node would inherit; "
+                             "choose them with --label and --worker, or first accept them with `%s`",
+                             node->name, revoked_changes_remedy(node).text);
     inviting->invite.name_pattern = node->name;
     inviting->invite.is_worker |= node->is_worker;
     if (!inviting->invite.labels.count)

@@ -229,6 +229,34 @@ static int erase_former_peer(const struct command_line *line, struct session *se
     return COMMAND_DONE;
 }
 
+// Accepts what revoked keys have done to the matching nodes that have this role already.
+static int accept_matches(struct session *session, const char *pattern, bool is_worker)
+{
+    json_auto_t *items = json_array();
+    RETURN_IF_ERROR(nodes_check_unrestricted(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        struct revoked_changes changes;
+        revoked_changes_find(session, node, &changes);
+        if (node->is_revoked || node->is_worker != is_worker || !changes.is_doubted ||
+            !name_glob(pattern, node->name))
+            continue;
+        RETURN_IF_ERROR(nodes_check_holder(session, node));
+        RETURN_IF_ERROR(nodes_sign_edit(session, node, nodes_record(session, node)));
+        json_array_append_new(
+            items, json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&node->labels)));
+    }
+    if (!json_array_size(items))
+        return print_status(
+            COMMAND_NOT_FOUND,
+            "no %s that matches `%.80s` owes anything to a revoked key; to change a role, name one node",
+            is_worker ? "worker" : "peer", pattern);
+    RETURN_IF_ERROR(session_put(session));
+    RESULT_SHOW(json_pack("{s:O}", "items", items),
+                print_line("accepted %s as `katydid members` shows them",
+                           print_count(json_array_size(items), "node").text));
+    return COMMAND_DONE;
+}
+
 int commands_role(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
@@ -242,6 +270,8 @@ int commands_role(const struct command_line *line)
                          : print_usage("--erase is only for the role worker");
 
     RETURN_IF_ERROR(nodes_open(line, &session));
+    if (strpbrk(command_line_argument(line, 0), "*?"))
+        return accept_matches(&session, command_line_argument(line, 0), is_worker);
     RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
     if (node->is_revoked)
         return print_failure("%s was expelled", node->name);

@@ -180,7 +180,8 @@ bool revocation_check_restored(const struct session *session, const struct revoc
     return is_complete;
 }
 
-static void warn_of_node(const struct session *session, const struct directory_node *node)
+// Returns true if secrets will ask about the node because of its labels.
+static bool warn_of_node(const struct session *session, const struct directory_node *node)
 {
     struct revoked_changes changes;
     const struct print_text id = print_hex(&node->id, 4);
@@ -197,6 +198,7 @@ static void warn_of_node(const struct session *session, const struct directory_n
         print_notice("a revoked key has made the worker %s a peer, which reads all jobs; `katydid role %s "
                      "worker` undoes that",
                      changes.without.name, id.text);
+    return !node->is_revoked && changes.without.labels.count < node->labels.count;
 }
 
 void revocation_warn_of_nodes(struct session *session, struct bytes entries)
@@ -209,8 +211,14 @@ void revocation_warn_of_nodes(struct session *session, struct bytes entries)
     directory_init(&session->directory);
     if (nodes_load(session))
         return;
+    size_t labelled_count = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
-        warn_of_node(session, node);
+        labelled_count += warn_of_node(session, node);
+    if (labelled_count)
+        print_notice(
+            "a revoked key has labelled %s, so `secret set` asks before it relies on those labels; check "
+            "`katydid members`, and accept all with `katydid role '*' peer` and `katydid role '*' worker`",
+            print_count(labelled_count, "node").text);
 }
 
 int revocation_check_view(struct session *session)

@@ -101,7 +101,7 @@ static void doubt_revoked(const struct secret_command *command, const struct sec
     if (changes.has_taken_name || !secret_selects(&secret->selection, &changes.without)) {
         item->doubt = "a revoked key gave it its name, labels or role";
         item->is_new |= !secret->value_stamp;
-    } else if (changes.is_invited && command->entry && item->is_new) {
+    } else if (changes.is_invited && (command->entry || secret->value_stamp) && item->is_new) {
         item->doubt = "a revoked key invited it";
     } else {
         return;
