@@ -143,6 +143,9 @@
     ROW(FINDING_DISK_FULL, OTHER, \
         "the disk is full: new job definitions are rejected; free some space in the node's directory" \
         "[, which needs {needed_kib:number} KiB free]") \
+    ROW(FINDING_STORE_EXCEEDED, OTHER, \
+        "the history takes {used_kib:number} KiB, more than `agent --store-size`, because unfinished runs or " \
+        "recent events still need it|; cancel what waits in `katydid queue`, or raise that size") \
     ROW(FINDING_DISK_FAILED, OTHER, \
         "disk writes are failing: this node schedules no runs; replace the disk") \
     ROW(FINDING_STORAGE_LOST_HISTORY, OTHER, \

@@ -20,7 +20,7 @@ set(options_release_upgrade ALONE)
 # The default part spreads the cases of these files over several tests, so that none takes much more than 40 s:
 # real.NAME_1, real.NAME_2 and so on.
 set(shards at_most_once=2 attachments=2 audit_log=2 backup=2 batches=2 command_line=2 dependencies=2 doctor=2 exec=4 guides=3
-           notify=2 one_node=2 partition=2 pinned_history=3 process_set=2 queue=2 releases=4 revoked_runs=2 root_keys=2 slow_links=2)
+           notify=2 one_node=2 partition=2 pinned_history=4 process_set=2 queue=2 releases=4 revoked_runs=2 root_keys=2 slow_links=2)
 
 function(real_test name path part shard)
     katydid_test(real.${name} ${ARGN} NEEDS katydid attacker_tool COMMAND ${python} "${path}"

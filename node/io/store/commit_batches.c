@@ -254,12 +254,15 @@ static int sweep_if_due(struct commit *commit)
     const bool is_full = commit->state == EVENT_STORAGE_FULL;
     const uint64_t last_bytes =
         commit->space.size_max_bytes ? commit->space.size_max_bytes : commit->budget.database_bytes;
-    if (!commit->sweep.is_unfinished && commit->unswept_bytes < last_bytes / COMMIT_SWEEP_PART &&
+    const bool may_be_unstuck = commit->sweep.stuck_bytes && clock_now_ms() >= commit->resweep_ms;
+    if (!commit->sweep.is_unfinished && !may_be_unstuck &&
+        commit->unswept_bytes < last_bytes / COMMIT_SWEEP_PART &&
         (is_full || commit->unswept < COMMIT_SWEEP_COUNT))
         return 0;
     const uint64_t size_max_bytes = is_full ? last_bytes : size_limit_bytes(commit);
     commit->unswept = 0;
     commit->unswept_bytes = 0;
+    commit->resweep_ms = clock_now_ms() + COMMIT_RESWEEP_MS;
     commit->sweep.change_max_bytes = commit->budget.wal_bytes;
     commit->sweep.is_disk_full = is_full;
     if (is_full)

@@ -20,6 +20,7 @@
 enum {
     COMMIT_RETRY_MS = 1000, // interval between attempts while the disk is full
     // Number of writes between calls of prune_sweep, which enforces the database size limit
+    COMMIT_RESWEEP_MS = 5 * 60 * 1000, // while the history does not fit; what pins it ends without a write
     COMMIT_SWEEP_COUNT = BOUND(2048, 8),
     COMMIT_SWEEP_PART = 8, // prune_sweep also runs once 1/8 of the database size limit has been written
     // The scrub reads the database at 2.5 MiB/s after a start, and from then on at 360 MiB a day.
@@ -39,6 +40,7 @@ struct commit {
     struct mirror mirror;
     struct pack_files packs;
     uint64_t collect_ms;        // monotonic time of the next chunk_table_sweep, or UINT64_MAX
+    uint64_t resweep_ms;        // monotonic time; see COMMIT_RESWEEP_MS
     int64_t collect_row;        // the newest chunk when that time was set
     uint64_t uncollected_bytes; // of the chunks that were written since
     uint64_t scrub_ms;          // monotonic time of the next step of the scrub

@@ -65,6 +65,23 @@ class PinnedHistory(fleet_case.FleetCase):
             self.assertNotIn("job shop/a has used up", self.status())
             time.sleep(1)
 
+    def test_the_retry_that_holds_the_history_still_runs(self):
+        self.start("256K")
+        once, retried = self.fleet.path("once"), pathlib.Path(self.fleet.path("retried"))
+        command = f"[ $KATYDID_ATTEMPT = 1 ] || touch {retried}; {LARGE}; ! mkdir {once}"
+        self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--shards", "2", "--busy", "allow", "--max-parallel", "3", "--retry", "1", "--retry-delay", "130s", "--shell", command)
+        self.check_is_suspended("lab/x")
+        fleet.wait_until(retried.exists, 180, "the retry runs")
+
+    def test_status_reports_a_history_far_beyond_the_limit(self):
+        self.start("16M")
+        self.node.add("own", "--shell", LARGE)
+        for _ in range(150):
+            self.node.run("run", "own", "--wait")
+        self.assertNotIn("more than `agent --store-size`", self.status())
+        self.shrink()
+        fleet.wait_until(lambda: "more than `agent --store-size`" in self.status(), 60, "`status` reports it")
+
     def test_history_of_retries(self):
         self.start("256K")
         self.node.run("add", "lab/x", *self.guest, *fleet.USER, "--every", "1s", "--retry", "60", "--retry-delay", "1s", "--busy", "allow", "--", "false")

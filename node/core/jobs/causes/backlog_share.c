@@ -118,7 +118,7 @@ bool backlog_share_sheds(struct backlogs *backlogs, struct job *job, struct back
 {
     if (!counts(backlogs, job, lane))
         return false;
-    if (pinned_share_sheds(backlogs, job, row))
+    if (lane->trust == BACKLOG_FOREIGN && pinned_share_sheds(backlogs, job, row))
         return true;
     if (lane->count + lane->tail_count < 2)
         return false;

@@ -79,21 +79,28 @@ struct reason pinned_share_explain_request(const struct backlogs *backlogs, cons
                : (struct reason){0};
 }
 
-// A job's history is held only some minutes after it was written, so one job after another could overshoot.
-// Twice the ceiling therefore concerns all of the key's jobs in the namespace.
+// A job's history is held only some minutes after it was written, so one job after another could overshoot,
+// and so can the retries of one. Twice the ceiling therefore concerns all of the key's jobs in the namespace.
+static bool overflows(const struct backlogs *backlogs, const struct pinned_count *count,
+                      const struct job *job)
+{
+    if (!count->held.count)
+        return false;
+    const struct node_id owner = account_of_namespace(&job->spec.signer, job->name);
+    return share_used(&count->held, &owner).bytes > 2 * budget_bytes(backlogs, BACKLOG_SHARE_CEILING);
+}
+
 static bool holds(const struct backlogs *backlogs, const struct pinned_count *count, const struct job *job,
                   enum backlog_share_level level)
 {
-    const struct share_accounts *held = &count->held;
-    if (!held->count)
+    if (!count->held.count)
         return false;
     const struct node_id owner = account_of_namespace(&job->spec.signer, job->name);
-    const struct share_amount used = share_used(held, &owner);
+    const struct share_amount used = share_used(&count->held, &owner);
     const uint64_t size_bytes = budget_bytes(backlogs, level);
-    if (used.bytes > 2 * budget_bytes(backlogs, BACKLOG_SHARE_CEILING))
-        return true;
-    return used.bytes >= size_bytes &&
-           item_bytes(held, &job->spec.signer, job->name) * used.count >= size_bytes;
+    return overflows(backlogs, count, job) ||
+           (used.bytes >= size_bytes &&
+            item_bytes(&count->held, &job->spec.signer, job->name) * used.count >= size_bytes);
 }
 
 bool pinned_share_sheds(const struct backlogs *backlogs, const struct job *job, const struct backlog_row *row)
@@ -102,9 +109,15 @@ bool pinned_share_sheds(const struct backlogs *backlogs, const struct job *job, 
            holds(backlogs, &backlogs->pinned.last, job, BACKLOG_SHARE_EXCEEDED);
 }
 
-bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job)
+bool pinned_share_skips(const struct backlogs *backlogs, const struct job *job)
 {
     return holds(backlogs, &backlogs->pinned.last, job, BACKLOG_SHARE_CEILING) &&
+           backlog_share_has_limits(backlogs, &job->spec.signer);
+}
+
+bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job)
+{
+    return overflows(backlogs, &backlogs->pinned.last, job) &&
            backlog_share_has_limits(backlogs, &job->spec.signer);
 }
 

@@ -5,10 +5,9 @@
 // - Caused: the run's request or event has not expired. A request of a key with limits is charged to that
 // key,
 //   and all else to the key that defined the job. A full share refuses further causes (backlog_share.h).
-// - Held: the record follows a waiting run or retry of its job. Due times add to that without any cause. So
-// the
-//   waiting upstream results are given up, which others can cause, and if that is not enough, the job is
-//   suspended.
+// - Held: the record follows an unfinished run or a waiting retry of its job. Due times add to that without
+// any cause. So first the
+//   waiting results of other keys are given up, then new runs are skipped, and at last the job is suspended.
 //
 // Keys that share a namespace can fill each other's shares there, which must not reach their other
 // namespaces.
@@ -33,7 +32,10 @@ struct reason pinned_share_explain_request(const struct backlogs *backlogs, cons
 // have no limits.
 bool pinned_share_sheds(const struct backlogs *backlogs, const struct job *job,
                         const struct backlog_row *row);
-// Returns true if the job's held records have reached the ceiling. It must then start nothing.
+// Returns true if the job's held records have reached the ceiling. It then begins no new run, and finishes
+// the others.
+bool pinned_share_skips(const struct backlogs *backlogs, const struct job *job);
+// Returns true at twice the ceiling. The job must then start nothing, not even a retry.
 bool pinned_share_suspends(const struct backlogs *backlogs, const struct job *job);
 
 void pinned_share_on_store_space(struct backlogs *backlogs); // call after EVENT_STORE_SPACE

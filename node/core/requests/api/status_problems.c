@@ -418,7 +418,7 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     const struct share_table *table;
     JOBS_FOR_EACH (i, backlogs->jobs) {
         const struct job *job = backlogs->jobs->items[i];
-        if (job->row && (pinned_share_suspends(backlogs, job) ||
+        if (job->row && (pinned_share_skips(backlogs, job) ||
                          backlog_share_reaches(backlogs, job, BACKLOG_SHARE_USED_UP)))
             problem_add(found, problem_about(CONTROL_OF_JOB, job->name),
                         share_explain(&SHARE_BACKLOG, "job", job->name));
@@ -563,6 +563,9 @@ static void find_own(const struct api *api, struct problem_list *found)
     if (api->self->storage == EVENT_STORAGE_FULL)
         problem_add(found, own,
                     reason_make(REASON_FINDING_DISK_FULL, api->self->store_space.needed_bytes / 1024));
+    if (api->self->store_space.stuck_bytes / 2 > api->self->store_space.size_max_bytes) // shares allow less
+        problem_add(found, own,
+                    reason_make(REASON_FINDING_STORE_EXCEEDED, api->self->store_space.stuck_bytes / 1024));
     if (api->self->storage == EVENT_STORAGE_FAILED)
         problem_add(found, own, reason_make(REASON_FINDING_DISK_FAILED));
     if (api->self->is_ready && !api->self->slots)

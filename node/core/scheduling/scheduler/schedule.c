@@ -322,6 +322,13 @@ static bool is_inherited_line(const struct schedule *schedule, const struct job 
            run_version_trigger_kind(schedule->jobs, job, &due->key) == DEFINITION_STREAM;
 }
 
+// Returns false for a retry, a task of a run that has begun, and a request or line that was accepted for
+// good.
+static bool is_new_run(const struct job *job, const struct jobs_pending *pending)
+{
+    return pending->attempt == 1 && !pending->progress.is_delivery && !schedule_is_admitted(job, pending);
+}
+
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
@@ -345,6 +352,8 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, job->suspension->reason);
     else if (full_share.packed[0])
         schedule_close(schedule, job, key, LEDGER_MISSED, full_share.packed);
+    else if (is_new_run(job, pending) && pinned_share_skips(&schedule->backlogs, job))
+        schedule_skip(schedule, job, pending, share_explain(&SHARE_BACKLOG, "job", job->name).packed);
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
     else if (start_time_is_expired(schedule->jobs, job, key))
