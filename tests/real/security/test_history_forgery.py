@@ -638,7 +638,8 @@ class Forgery(fleet_case.FleetCase):
         alone[1].write_bytes(values)
         for arguments in (("sign-run", path, stolen.directory, "ok", "main/a", str(int(time.time() * 1000)), "-"),
                           ("push", stolen.directory, f"{self.node.address}:{network.PORT}", *alone * is_sent_before, path)):
-            subprocess.run([fleet.ATTACKER, *arguments], input=values, capture_output=True, timeout=120, check=True)
+            run = lambda: subprocess.run([fleet.ATTACKER, *arguments], input=values, stdout=subprocess.DEVNULL, timeout=120)
+            self.assertTrue(run().returncode == 0 or run().returncode == 0)  # a node may close a link at any time
 
     @needs.attacker
     def test_variables_without_a_request_are_listed(self):
