@@ -56,10 +56,15 @@ class EveryNode(three_nodes.ThreeNodeCase):
     def check_replicated(self, away, healed_ms):
         """Asserts that the isolated node's history was replicated: the others report it when the node is offline
         again."""
+        def own_rows(node, status):
+            rows = history.of_nodes(node.runs("each", status=status))
+            return [row for row in rows if row["node"] == away.name and history.ms_of(row["due"]) <= healed_ms]
+
+        # Replication follows the heal after a while, and until then the node answers for itself.
+        fleet.wait_until(lambda: all(row["outcome"] and row["copies"] > 1 for row in own_rows(away, None)), 60, "its results have a second copy")
         self.fleet.network.unplug(away.index)
         for node in self.others(away):
-            rows = history.of_nodes(node.runs("each", status=fleet.PARTIAL))
-            own = [row for row in rows if row["node"] == away.name and history.ms_of(row["due"]) <= healed_ms]
+            own = own_rows(node, fleet.PARTIAL)
             history.check_every_due_time_once(own, 1000)
             self.assertFalse([row for row in own if not row["outcome"]])
 
