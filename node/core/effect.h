@@ -151,8 +151,8 @@ enum effect_query_kind {
     // list holds the number of further rows, as a u64.
     EFFECT_QUERY_BACKLOG,
     // Returns lists about the items that no pruning deletes, by job and by the signer of their run's request:
-    // the estimated bytes that are caused and that are held (jobs/causes/pinned_share.h), each as u64, then
-    // that signer or a zero id, then the job's name
+    // the estimated bytes that are caused, that are held, and that each awaited result keeps
+    // (jobs/causes/pinned_share.h), each as u64, then that signer or a zero id, then the job's name
     EFFECT_QUERY_PINNED,
     // Like EFFECT_QUERY_CAUSE, and also returns the entries of EFFECT_WRITE_META whose key starts with `ids`,
     // and a list with struct tombstone_answer for `job` in the incarnation `from`, and the root time

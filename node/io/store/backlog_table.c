@@ -52,9 +52,10 @@ int backlog_table_settle(struct database *database, const struct series *outcome
     "300 + (SELECT length(envelope) FROM ledger WHERE row = i.ledger) / (SELECT MAX(position) + 1 FROM "     \
     "item WHERE ledger = i.ledger)"
 #define IS_CAUSED "CASE WHEN " PINNED_IS_CAUSED " THEN 1 END"
-// What a downstream job needs is left out, because any key can add one.
 #define IS_HELD                                                                                              \
     "CASE WHEN " PINNED_IS_HELD("TRUE", SCHEMA_AWAITS_RETRY) " OR " PINNED_FOLLOWS_BACKLOG " THEN 1 END"
+#define IS_AWAITED "CASE WHEN " PINNED_IS_HELD("TRUE", SCHEMA_IS_AWAITED) " THEN 1 END"
+static_assert(sizeof(struct record_id) == 32, "as in read_pinned()");
 
 // SQLite indexes `request` for a subquery. For a LEFT JOIN, it would scan all of it for each item.
 static int read_pinned(struct result_set *set)
@@ -63,18 +64,21 @@ static int read_pinned(struct result_set *set)
         "WITH request AS MATERIALIZED (SELECT id, substr(envelope, 3, 16) AS signer FROM record WHERE kind = "
         "35), "
         "pinned AS MATERIALIZED (SELECT job, cause, " ITEM_BYTES " AS bytes, " IS_CAUSED
-        " AS is_caused, " IS_HELD " AS is_held FROM item i WHERE is_caused OR is_held) "
-        "SELECT TOTAL(bytes * is_caused), TOTAL(bytes * is_held), (SELECT signer FROM request WHERE id = "
-        "cause) AS requester, job FROM pinned GROUP BY job, requester";
+        " AS is_caused, " IS_HELD " AS is_held, " IS_AWAITED
+        " AS is_awaited FROM item i WHERE is_caused OR is_held OR is_awaited) "
+        "SELECT TOTAL(bytes * is_caused), TOTAL(bytes * is_held), TOTAL(bytes * (is_awaited AND is_held IS "
+        "NULL)) / "
+        "(SELECT length(records) / 32 FROM hold WHERE job = p.job), (SELECT signer FROM request WHERE id = "
+        "cause) AS requester, job FROM pinned p GROUP BY job, requester";
     int outcome;
     sqlite3_stmt *rows = database_prepare(set->database, sql, NULL);
     while (database_next(set->database, rows, &outcome)) {
         CLEANUP(buffer_deinit) struct buffer list = {0};
-        const struct bytes job = database_column_bytes(rows, 3);
+        const struct bytes job = database_column_bytes(rows, 4);
         struct node_id signer = {{0}};
-        (void)database_column_id(rows, 2, signer.b, sizeof signer.b);
-        buffer_add_u64(&list, (uint64_t)sqlite3_column_int64(rows, 0));
-        buffer_add_u64(&list, (uint64_t)sqlite3_column_int64(rows, 1));
+        (void)database_column_id(rows, 3, signer.b, sizeof signer.b);
+        for (int column = 0; column < 3; column++)
+            buffer_add_u64(&list, (uint64_t)sqlite3_column_int64(rows, column));
         buffer_add(&list, signer.b, sizeof signer.b);
         buffer_add(&list, job.data, job.size);
         result_set_emit_list(set, buffer_view(&list));

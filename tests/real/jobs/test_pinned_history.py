@@ -4,6 +4,7 @@ import time
 
 import fleet
 import fleet_case
+import store_files
 
 LARGE = "printf v=%03900d 1 >$KATYDID_OUTPUT"  # a result of 4 KB
 
@@ -55,6 +56,37 @@ class PinnedHistory(fleet_case.FleetCase):
     def test_upstream_results_that_hold_the_history_of_the_owner(self):
         self.start("256K")
         self.check_upstream_results_make_way(())
+
+    def fill_with_awaited_results(self, key):
+        """Each run of lab/up leaves 64 KB that an unfinished run of lab/down needs."""
+        self.node.run("add", "lab/up", *self.guest, *fleet.USER, "--every", "1s", "--shards", "16", "--shell", LARGE)
+        self.node.run("add", "lab/down", *key, *fleet.USER, "--after", "lab/up", "--retry", "1", "--retry-delay", "1h", "--busy", "allow", "--max-parallel", "64", "--", "false")
+        fleet.wait_until(lambda: len(self.node.runs("lab/down")) >= 12, 120, "downstream runs await their retries")
+        self.node.run("pause", "lab/up")
+        fleet.wait_until(lambda: store_files.query(self.node, "SELECT 1 FROM hold WHERE length(records) >= 12 * 32"), 300, "the store knows of them")
+        self.shrink()
+
+    def test_upstream_results_are_charged_to_the_job_that_awaits_them(self):
+        self.start("16M")
+        self.fill_with_awaited_results(self.guest)
+        self.expect("job lab/down")
+        self.check_shop_goes_on()
+
+    def test_upstream_results_that_the_owner_awaits_are_charged_to_their_job(self):
+        self.start("16M")
+        self.fill_with_awaited_results(())
+        self.expect("job lab/up")
+        self.assertNotIn("job lab/down has used up", self.status())
+
+    def test_events_of_another_key_refuse_no_request(self):
+        self.start("16M")
+        self.node.run("add", "shop/x", *self.shop, *fleet.USER, "--event", "lab/go", "--rate", "600", "--shell", LARGE)
+        for _ in range(70):
+            self.node.run("emit", "lab/go", *self.guest)
+        fleet.wait_until(lambda: len(self.node.ended("shop/x")) == 70, 60, "no run waits")
+        self.shrink()
+        self.expect("job shop/x")
+        self.node.run("run", "shop/x", "--wait", *self.shop)
 
     def test_a_run_that_has_ended_holds_nothing(self):
         self.start("256K")

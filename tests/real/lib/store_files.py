@@ -53,13 +53,27 @@ def execute(node, sql):
     return rows
 
 
-def ledger_ids(node):
-    """Returns two sets of ledger record ids: those in the database, and those only in the redo log. Raises
-    sqlite3.DatabaseError if a write tore the copy."""
+@contextlib.contextmanager
+def copy_of(node):
+    """Yields a folder with a copy of the store's files, and a connection to that database."""
     with tempfile.TemporaryDirectory() as copy:
         for path in glob.glob(os.path.join(node.directory, "net", "katydid.db*")):
             shutil.copy(path, copy)
         with contextlib.closing(sqlite3.connect(os.path.join(copy, "katydid.db"))) as database:
-            committed = frozenset(row[0] for row in database.execute("SELECT id FROM ledger"))
+            yield copy, database
+
+
+def query(node, sql):
+    """Returns the rows of a query on the database of a running node, or none if a write tore the copy."""
+    with copy_of(node) as (_, database), contextlib.suppress(sqlite3.DatabaseError):
+        return database.execute(sql).fetchall()
+    return []
+
+
+def ledger_ids(node):
+    """Returns two sets of ledger record ids: those in the database, and those only in the redo log. Raises
+    sqlite3.DatabaseError if a write tore the copy."""
+    with copy_of(node) as (copy, database):
+        committed = frozenset(row[0] for row in database.execute("SELECT id FROM ledger"))
         with open(os.path.join(copy, "katydid.db-redo"), "rb") as file:
             return committed, frozenset(logged_ids(file.read())) - committed

@@ -21,6 +21,7 @@
 
 struct job;
 struct jobs;
+struct trigger_sources;
 
 enum {
     BACKLOG_HEAD_COUNT = BOUND(64, 2), // rows of a lane that stay in memory
@@ -76,11 +77,12 @@ struct backlog { // of one job; exists only while the job has a lane
 };
 
 struct pinned_count { // see pinned_share.h
-    struct share_accounts caused, held;
+    struct share_accounts requested, caused, held;
 };
 
 struct backlogs {
     struct jobs *jobs;
+    struct trigger_sources *sources;
     timer_callback *admit;                                    // examines the backlog whose timer has expired
     void (*renew_hold)(void *context, const struct job *job); // calls retention_trim()
     void *context;

@@ -282,6 +282,17 @@ void completions_list_needed(struct trigger_sources *sources, const char *job, s
     }
 }
 
+size_t completions_count_needed(const struct trigger_sources *sources,
+                                const struct completions_downstream *downstream, const char *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < sources->completions.count; i++) {
+        const struct completions_item *item = sources->completions.items[i];
+        count += strcmp(item->occurrence.job, job) == 0 && needs_item(sources, downstream, item);
+    }
+    return count;
+}
+
 // Returns true if all runs that the item triggers have ended a while ago, and nothing else refers to it.
 static bool is_consumed(const struct trigger_sources *sources, const struct completions_item *item)
 {

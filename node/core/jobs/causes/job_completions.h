@@ -210,6 +210,9 @@ bool completions_is_needed_by(const struct trigger_sources *sources, const struc
                               const struct attempts_key *run);
 // Appends the ids of the records of `job` that such runs need.
 void completions_list_needed(struct trigger_sources *sources, const char *job, struct buffer *out);
+// Returns how many results of `job` the runs of one trigger need in that way.
+size_t completions_count_needed(const struct trigger_sources *sources,
+                                const struct completions_downstream *downstream, const char *job);
 // Returns true if the job depends on itself, through the upstream job with this origin, or through any if
 // that is 0.
 bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job, uint64_t origin);

@@ -8,6 +8,7 @@
 #include "crdt/job_table.h"
 #include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/jobs.h"
 #include "proto/record/transient_job.h"
 
@@ -48,33 +49,45 @@ static uint64_t budget_bytes(const struct backlogs *backlogs, enum backlog_share
     return backlogs->jobs->self->store_space.size_max_bytes / 16 * level * 4;
 }
 
+static bool reaches(const struct share_accounts *accounts, const struct node_id *key, const char *job,
+                    uint64_t size_bytes)
+{
+    if (!accounts->count)
+        return false;
+    const struct node_id removed = account_of_namespace(key, job);
+    return backlog_share_fills(
+        accounts, key, share_used(accounts, &removed).bytes + item_bytes(accounts, key, job), size_bytes);
+}
+
 bool pinned_share_reaches(const struct backlogs *backlogs, const struct node_id *key, const char *job,
                           enum backlog_share_level level)
 {
-    const struct share_accounts *caused = &backlogs->pinned.last.caused;
-    if (!caused->count)
-        return false;
-    const struct node_id removed = account_of_namespace(key, job);
-    return backlog_share_fills(caused, key, share_used(caused, &removed).bytes + item_bytes(caused, key, job),
-                               budget_bytes(backlogs, level));
+    return reaches(&backlogs->pinned.last.caused, key, job, budget_bytes(backlogs, level));
+}
+
+bool pinned_share_refuses_request(const struct backlogs *backlogs, const struct node_id *key, const char *job)
+{
+    return reaches(&backlogs->pinned.last.requested, key, job, budget_bytes(backlogs, BACKLOG_SHARE_USED_UP));
 }
 
 bool pinned_share_names_key(const struct backlogs *backlogs, const struct node_id *key)
 {
-    const struct share_accounts *caused = &backlogs->pinned.last.caused;
-    return backlog_share_fills(caused, key, item_bytes(caused, key, OTHER_JOBS),
-                               budget_bytes(backlogs, BACKLOG_SHARE_USED_UP));
+    const struct pinned_count *count = &backlogs->pinned.last;
+    const uint64_t size_bytes = budget_bytes(backlogs, BACKLOG_SHARE_USED_UP);
+    return share_is_used_up(&count->requested, key, (struct share_amount){.bytes = size_bytes}) ||
+           backlog_share_fills(&count->caused, key, item_bytes(&count->caused, key, OTHER_JOBS), size_bytes);
 }
 
 struct reason pinned_share_explain_request(const struct backlogs *backlogs, const struct job *job,
                                            const struct hash *cause)
 {
     const struct table_run_request *request =
-        backlogs->pinned.last.caused.count ? jobs_find_request(backlogs->jobs, cause) : NULL;
+        backlogs->pinned.last.requested.count ? jobs_find_request(backlogs->jobs, cause) : NULL;
     if (!request)
         return (struct reason){0};
     const struct node_id signer = table_record_signer(request->record);
-    return pinned_share_reaches(backlogs, &signer, job->name, BACKLOG_SHARE_CEILING)
+    return reaches(&backlogs->pinned.last.requested, &signer, job->name,
+                   budget_bytes(backlogs, BACKLOG_SHARE_CEILING))
                ? share_explain_key(&SHARE_BACKLOG, &backlogs->jobs->self->authority, &signer)
                : (struct reason){0};
 }
@@ -131,48 +144,92 @@ static const struct table_record *find_definition(const struct table_job *job)
     return record ? record : job->records;
 }
 
+static void charge_held(struct pinned_count *count, const struct node_id *key, const char *job,
+                        uint64_t size_bytes)
+{
+    const struct share_owner space = {account_of_namespace(key, job), SHARE_RELEASED};
+    if (!size_bytes)
+        return;
+    share_charge(&count->held, &space,
+                 (struct share_amount){!item_bytes(&count->held, key, job), size_bytes});
+    charge(&count->held, account_of(key, bytes_of_text(job)), SHARE_RELEASED, size_bytes);
+}
+
+// Charges the results of `upstream` that unfinished runs need, at `result_bytes` each. They do not grow while
+// they are held, so the charge ends where it stops new runs, and one large upstream job suspends no
+// namespace.
+static void charge_awaited(struct backlogs *backlogs, const char *upstream, uint64_t result_bytes)
+{
+    const struct completions *store = &backlogs->sources->completions;
+    const struct job *producer = jobs_find_present(backlogs->jobs, upstream);
+    const uint64_t bytes_max = budget_bytes(backlogs, BACKLOG_SHARE_CEILING);
+    uint64_t unlimited_bytes = 0;
+    completions_refresh(backlogs->sources);
+    for (int is_replaced = 0; is_replaced < 2; is_replaced++)
+        NAME_INDEX_FOR_EACH (i, is_replaced ? &store->replaced_index : &store->index, upstream) {
+            const struct completions_downstream *trigger =
+                is_replaced ? &store->replaced[i] : &store->downstreams[i];
+            const struct job *job = trigger->job;
+            const uint64_t size_bytes = MIN_OF(
+                result_bytes * completions_count_needed(backlogs->sources, trigger, upstream), bytes_max);
+            if (backlog_share_has_limits(backlogs, &job->spec.signer))
+                charge_held(&backlogs->pinned.next, &job->spec.signer, job->name, size_bytes);
+            else
+                unlimited_bytes = MAX_OF(unlimited_bytes, size_bytes);
+        }
+    if (producer && backlog_share_has_limits(backlogs, &producer->spec.signer))
+        charge_held(&backlogs->pinned.next, &producer->spec.signer, upstream, unlimited_bytes);
+}
+
 static void on_row(const struct disk_read *read, const struct event_row *row)
 {
     struct backlogs *backlogs = read->context;
     struct pinned_count *count = &backlogs->pinned.next;
     struct reader list = reader_of(row->is.list);
-    const uint64_t caused_bytes = reader_u64(&list), held_bytes = reader_u64(&list);
+    const uint64_t caused_bytes = reader_u64(&list), held_bytes = reader_u64(&list),
+                   result_bytes = reader_u64(&list);
     struct node_id requester;
     char name[NAME_JOB_SIZE];
     reader_copy(&list, &requester, sizeof requester);
     snprintf(name, sizeof name, "%.*s", (int)list.rest.size, (const char *)list.rest.data);
+    if (result_bytes)
+        charge_awaited(backlogs, name, result_bytes);
     const struct table_job *job = table_find_named(&backlogs->jobs->self->table, name);
     const struct table_record *definition = job ? find_definition(job) : NULL;
     if (!definition)
         return;
+    const bool is_requested = backlog_share_has_limits(backlogs, &requester),
+               is_itemized = job->active && !transient_is_job(name);
     const struct node_id definer = table_record_signer(definition),
-                         payer = backlog_share_has_limits(backlogs, &requester) ? requester : definer;
-    const bool is_own = node_id_equal(&payer, &definer), is_itemized = job->active && !transient_is_job(name);
-    const struct node_id of_job = account_of(&payer, bytes_of_text(name)),
-                         of_namespace = account_of_namespace(&payer, name);
+                         payer = is_requested ? requester : definer;
+    struct share_accounts *accounts = is_requested ? &count->requested : &count->caused;
     if (caused_bytes && backlog_share_has_limits(backlogs, &payer)) {
-        charge(&count->caused, payer, SHARE_RESTRICTED, caused_bytes);
-        charge(&count->caused, is_itemized ? of_job : of_namespace, SHARE_RELEASED, caused_bytes);
-        if (!is_itemized || !is_own)
-            charge(&count->caused, account_of(&payer, bytes_of_text(OTHER_JOBS)), SHARE_RELEASED,
-                   caused_bytes);
+        charge(accounts, payer, SHARE_RESTRICTED, caused_bytes);
+        charge(accounts,
+               is_itemized ? account_of(&payer, bytes_of_text(name)) : account_of_namespace(&payer, name),
+               SHARE_RELEASED, caused_bytes);
+        if (!is_itemized)
+            charge(accounts, account_of(&payer, bytes_of_text(OTHER_JOBS)), SHARE_RELEASED, caused_bytes);
     }
-    if (held_bytes && is_own && job->active) { // nothing waits for long after a removal
-        charge(&count->held, of_namespace, SHARE_RELEASED, held_bytes);
-        charge(&count->held, of_job, SHARE_RELEASED, held_bytes);
-    }
+    if (job->active && node_id_equal(&payer, &definer)) // nothing waits for long after a removal
+        charge_held(count, &definer, name, held_bytes);
+}
+
+static bool has_full_account(const struct share_accounts *accounts, struct share_amount budget)
+{
+    for (size_t i = 0; i < accounts->count; i++)
+        if (share_is_used_up(accounts, &accounts->items[i].owner.id, budget))
+            return true;
+    return false;
 }
 
 static bool has_full_share(const struct backlogs *backlogs, const struct pinned_count *count)
 {
     const struct share_amount budget = {.bytes = budget_bytes(backlogs, BACKLOG_SHARE_USED_UP)};
-    for (size_t i = 0; i < count->caused.count; i++)
-        if (share_is_used_up(&count->caused, &count->caused.items[i].owner.id, budget))
-            return true;
     for (size_t i = 0; i < count->held.count; i++)
         if (share_reaches(count->held.items[i].used, budget))
             return true;
-    return false;
+    return has_full_account(&count->requested, budget) || has_full_account(&count->caused, budget);
 }
 
 // The store's holds are up to a round of the retention timer old, so all history since a run that has long
@@ -240,6 +297,7 @@ void pinned_share_on_store_space(struct backlogs *backlogs)
 
 void pinned_count_deinit(struct pinned_count *count)
 {
+    share_deinit(&count->requested);
     share_deinit(&count->caused);
     share_deinit(&count->held);
 }

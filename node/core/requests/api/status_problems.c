@@ -423,11 +423,10 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
             problem_add(found, problem_about(CONTROL_OF_JOB, job->name),
                         share_explain(&SHARE_BACKLOG, "job", job->name));
     }
-    for (size_t i = 0; i < backlogs->pinned.last.caused.count; i++) {
-        const struct node_id *key = &backlogs->pinned.last.caused.items[i].owner.id;
-        const struct authority_log_operator *holder = authority_log_find_operator(&api->self->authority, key);
-        if (holder && !holder->is_revoked && pinned_share_names_key(backlogs, key))
-            report_key(api, &SHARE_BACKLOG, key, found);
+    for (size_t i = 0; i < api->self->authority.operator_count; i++) {
+        const struct authority_log_operator *key = &api->self->authority.operators[i];
+        if (!key->is_revoked && pinned_share_names_key(backlogs, &key->id))
+            report_key(api, &SHARE_BACKLOG, &key->id, found);
     }
     for (size_t i = 0; i < jobs->live.count; i++)
         if ((table = table_shares_find_used_up(jobs, &api->self->authority, &jobs->live.items[i].owner.id)))

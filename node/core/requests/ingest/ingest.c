@@ -328,7 +328,7 @@ static bool requests_full_job(const struct ingest *ingest, const struct envelope
         request.action != RUN_REQUEST_RUN)
         return false;
     name_join_job(request.namespace_name, request.name, name);
-    return pinned_share_reaches(&ingest->schedule->backlogs, &envelope->signer, name, BACKLOG_SHARE_USED_UP);
+    return pinned_share_refuses_request(&ingest->schedule->backlogs, &envelope->signer, name);
 }
 
 static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,

@@ -567,8 +567,11 @@ static void renew_hold(void *context, const struct job *job)
 
 void backlog_admission_init(struct schedule *schedule, const struct backlog_source *const *sources)
 {
-    schedule->backlogs = (struct backlogs){
-        .jobs = schedule->jobs, .admit = admit, .renew_hold = renew_hold, .context = schedule};
+    schedule->backlogs = (struct backlogs){.jobs = schedule->jobs,
+                                           .sources = schedule->sources,
+                                           .admit = admit,
+                                           .renew_hold = renew_hold,
+                                           .context = schedule};
     schedule->backlog_sources = sources;
 }
 
