@@ -278,8 +278,7 @@ static void apply_node_records(struct directory_node *node)
 static bool is_described_by(const struct directory_node *node, const struct node_record *body)
 {
     return node->name && strcmp(node->name, body->name) == 0 && node->weight == body->weight &&
-           node->is_worker == body->is_worker && node->labels.count == body->labels.count &&
-           labels_cover(&node->labels, &body->labels) &&
+           node->is_worker == body->is_worker && labels_equal(&node->labels, &body->labels) &&
            memcmp(node->salt, body->salt, sizeof node->salt) == 0 &&
            memcmp(&node->runner_key, &body->runner_key, sizeof body->runner_key) == 0;
 }

@@ -200,6 +200,7 @@ void node_record_encode(const struct node_record *record, struct buffer *out);
 const char *labels_find(const struct labels *labels, const char *key);
 // Returns true if `labels` contains every pair in `wanted`. A wanted value of "*" matches any value.
 bool labels_cover(const struct labels *labels, const struct labels *wanted);
+bool labels_equal(const struct labels *a, const struct labels *b); // of nodes, in any order
 
 // A selector is `PATTERN` or `!PATTERN` for a node's name, or `KEY!=VALUE`.
 // Returns true if the node has the name or the label that the selector mentions.

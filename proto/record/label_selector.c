@@ -21,6 +21,11 @@ bool labels_cover(const struct labels *labels, const struct labels *wanted)
     return true;
 }
 
+bool labels_equal(const struct labels *a, const struct labels *b)
+{
+    return a->count == b->count && labels_cover(a, b);
+}
+
 bool label_selector_mentions(const char *selector, const char *name, const struct labels *labels)
 {
     const char *sign = strstr(selector, "!=");

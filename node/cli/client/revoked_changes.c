@@ -52,7 +52,7 @@ static bool is_acceptance(const struct walk *walk, const struct node_record *rec
         before->is_worker != record->is_worker)
         return false;
     return public_key_equal(&before->runner_key, &record->runner_key) &&
-           before->labels.count == record->labels.count && labels_cover(&before->labels, &record->labels);
+           labels_equal(&before->labels, &record->labels);
 }
 
 // Returns true if `record` may have `label`, or for NULL the role of a peer, from a revoked key.
@@ -80,9 +80,10 @@ static void apply(struct walk *walk, const struct directory_record *record)
     walk->revocation_number = MAX_OF(walk->revocation_number, number);
     if (number && !walk->doubted)
         walk->doubted = record;
+    walk->changes->has_lost_label |= number && !labels_cover(&body->labels, &walk->before.labels);
     if (!number && is_acceptance(walk, body)) {
         walk->doubted = NULL;
-        walk->changes->is_invited = false;
+        walk->changes->is_invited = walk->changes->has_lost_label = false;
         without->name = body->name;
     }
     for (const struct label *label = body->labels.items; label < body->labels.items + body->labels.count;
@@ -101,6 +102,7 @@ void revoked_changes_find(const struct session *session, const struct directory_
     const struct directory_record *origin = node->admission ? node->admission->invite : node->records;
     walk.revocation_number = origin ? revocation_number(session, origin) : 0;
     ret->without = *node;
+    ret->has_lost_label = false;
     ret->is_invited = walk.revocation_number != 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
@@ -122,6 +124,30 @@ void revoked_changes_find(const struct session *session, const struct directory_
     ret->is_doubted = ret->is_invited || walk.doubted;
     ret->has_taken_name =
         strcmp(ret->without.name, node->name) != 0 || (ret->is_invited && is_successor(session, node));
+}
+
+bool revoked_changes_exist(const struct authority_log *log)
+{
+    for (size_t i = 0; i < log->operator_count; i++)
+        if (log->operators[i].is_revoked)
+            return true;
+    return false;
+}
+
+bool revoked_changes_affect_selection(const struct revoked_changes *changes,
+                                      const struct directory_node *node)
+{
+    return changes->has_taken_name || changes->has_lost_label ||
+           changes->without.is_worker != node->is_worker ||
+           !labels_equal(&changes->without.labels, &node->labels);
+}
+
+bool revoked_changes_select(const struct revoked_changes *changes, const struct definition *definition)
+{
+    for (size_t i = 0; changes->has_lost_label && i < definition->selector_count; i++)
+        if (strstr(definition->selectors[i], "!="))
+            return true;
+    return !directory_node_is_selected(&changes->without, definition);
 }
 
 struct print_text revoked_changes_remedy(const struct directory_node *node)

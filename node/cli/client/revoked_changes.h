@@ -16,11 +16,18 @@ struct revoked_changes { // borrows from the node, and must not be copied
     bool is_doubted;                            // anything by a revoked key is not accepted yet
     bool is_invited;                            // a revoked key invited or added the node
     bool has_taken_name; // a revoked key renamed it, or invited it under the name of another node
+    bool has_lost_label; // a revoked key removed or changed one
 };
 
 // Fills `ret`. The session needs nodes_load().
 void revoked_changes_find(const struct session *session, const struct directory_node *node,
                           struct revoked_changes *ret);
+bool revoked_changes_exist(const struct authority_log *log); // false if no node can have any
+// Returns true if some job could select the node only because of the changes.
+bool revoked_changes_affect_selection(const struct revoked_changes *changes,
+                                      const struct directory_node *node);
+// Returns true if `definition`, which selects the node, may do so only because of the changes.
+bool revoked_changes_select(const struct revoked_changes *changes, const struct definition *definition);
 // Returns the command that accepts the node as it is.
 struct print_text revoked_changes_remedy(const struct directory_node *node);
 

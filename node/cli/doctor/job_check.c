@@ -21,6 +21,7 @@ enum {
 
 struct survey {
     struct doctor_context *doctor;
+    const struct command_line *line;
     struct trust trust;
     struct queues queues;
     struct job_facts *jobs; // owned; sorted by job name
@@ -390,14 +391,14 @@ static int examine_all(struct survey *survey)
     if (survey->count)
         examine_fleet(survey);
     check_outlines(survey);
-    key_check_all(survey->doctor, &survey->trust);
+    key_check_all(survey->doctor, survey->line, &survey->trust);
     examine_streams(survey);
     return COMMAND_DONE;
 }
 
 int job_check_all(struct doctor_context *doctor, const struct command_line *line)
 {
-    struct survey survey = {.doctor = doctor};
+    struct survey survey = {.doctor = doctor, .line = line};
     int status = trust_open(line, &doctor->client, &survey.trust);
     if (status == COMMAND_DONE)
         status = job_view_each(&doctor->client, &survey.trust, add_job, &survey);

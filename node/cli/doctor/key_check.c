@@ -3,6 +3,8 @@
 #include <glob.h>
 
 #include "crdt/root_keys.h"
+#include "node/cli/client/revoked_changes.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/keys/keystore.h"
 
 static const struct report_finding FINDING = {.kind = "key"};
@@ -26,7 +28,30 @@ static void find_recovery_key(struct doctor_context *doctor, const char *directo
     globfree(&files);
 }
 
-void key_check_all(struct doctor_context *doctor, const struct trust *trust)
+static void find_doubted_nodes(struct doctor_context *doctor, const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    const struct directory_node *first = NULL;
+    size_t count = 0;
+    if (session_open(line, &session) || nodes_load(&session))
+        return;
+    for (const struct directory_node *node = NULL; (node = directory_next(&session.directory, node));) {
+        struct revoked_changes changes;
+        revoked_changes_find(&session, node, &changes);
+        if (!node->is_revoked && revoked_changes_affect_selection(&changes, node) && !count++)
+            first = node;
+    }
+    if (!first)
+        return;
+    report_add(&doctor->report, &FINDING,
+               "a revoked key has changed the name, labels or role of %s (%s in all), and jobs select by "
+               "those; check `katydid members`, "
+               "then correct, expel or accept each",
+               first->name, print_count(count, "node").text);
+    report_command(&doctor->report, "%s", revoked_changes_remedy(first).text);
+}
+
+void key_check_all(struct doctor_context *doctor, const struct command_line *line, const struct trust *trust)
 {
     const struct root_keys *keys = root_keys_in_force(&trust->log);
     const struct authority_log_operator *revived = trust_find_lost_revocation(trust, NULL);
@@ -36,6 +61,8 @@ void key_check_all(struct doctor_context *doctor, const struct trust *trust)
                    "you have revoked the key of %s, but it is valid on this node", name);
         report_command(&doctor->report, "katydid key log");
     }
+    if (revoked_changes_exist(&trust->log) && doctor_has_time(doctor))
+        find_doubted_nodes(doctor, line);
     if (!keys) {
         report_add(&doctor->report, &FINDING,
                    "the root keys are not ranked, so the thief of either can take the fleet for good; when "

@@ -93,6 +93,23 @@ class RevokedKey(fleet_case.FleetCase):
         self.hub.run("role", "kiosk", "peer")
         self.assertEqual(self.set_secret("NEXT", "--where", "role=db")[0], ["hub", "kiosk"])
 
+    def test_its_labels_select_no_node_for_a_command(self):
+        self.fleet.join("kiosk", self.hub)
+        self.fleet.join("sign", self.hub)
+        for name in ("kiosk", "sign"):
+            self.hub.run("label", name, "public=yes")
+        self.hub.run("--operator", self.anna, "label", "kiosk", "role=db", "public-")
+        self.revoke()
+        for where in ("role=db", "public!=yes"):
+            self.assertIn("a revoked key gave it", " ".join(self.hub.run("exec", "--where", where, *fleet.USER, "--", "true", status=1).stderr.split()))
+        self.hub.run("exec", "--where", "public!=yes", "--not-node", "kiosk", *fleet.USER, "--", "true")
+        self.hub.run("exec", *fleet.USER, "--", "true")
+        self.assertIn("labels or role of kiosk", " ".join(self.hub.run("doctor", status=None).stdout.split()))
+        self.hub.run("role", "kiosk", "peer")
+        self.assertNotIn("revoked key", " ".join(self.hub.run("doctor", status=None).stdout.split()))
+        for where in ("role=db", "public!=yes"):
+            self.hub.run("exec", "--where", where, *fleet.USER, "--", "true")
+
     def test_its_replacement_of_a_node_gets_no_secret_or_file(self):
         self.fleet.join("nas", self.hub, start=False)
         other = self.fleet.node("other")

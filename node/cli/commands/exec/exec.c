@@ -257,14 +257,28 @@ static int check_listed(struct session *session, const struct definition *defini
         if (!entry || !directory_node_is_selected(entry, definition))
             return nodes_refuse_listed(nodes->items[i].name);
         RETURN_IF_ERROR(nodes_check_current(session, entry));
-        struct revoked_changes changes;
-        revoked_changes_find(session, entry, &changes);
-        if (!directory_node_is_selected(&changes.without, definition))
-            print_notice(
-                "%s is selected by a name, label or role that a revoked key gave it; `%s` accepts that",
-                entry->name, revoked_changes_remedy(entry).text);
         if (!entry->has_lost_name) // a namesake must not stop a command for all nodes
             RETURN_IF_ERROR(nodes_check_holder(session, entry));
+    }
+    return COMMAND_DONE;
+}
+
+// Refuses to send a command, its input or files to a node that a revoked key has put among the selected ones.
+static int check_revoked_changes(struct session *session, const struct definition *definition)
+{
+    if (!revoked_changes_exist(&session->trust.log))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(nodes_load(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        struct revoked_changes changes;
+        if (node->is_revoked || !directory_node_is_selected(node, definition))
+            continue;
+        revoked_changes_find(session, node, &changes);
+        if (revoked_changes_select(&changes, definition))
+            return print_failure("%s is selected by a name, label or role that a revoked key gave it; check "
+                                 "it in `katydid members`, "
+                                 "then expel it, leave it out with --not-node, or accept it with `%s`",
+                                 node->name, revoked_changes_remedy(node).text);
     }
     return COMMAND_DONE;
 }
@@ -280,7 +294,7 @@ static int select_nodes(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
-    return COMMAND_DONE;
+    return check_revoked_changes(session, definition);
 }
 
 // Decides how the selected nodes are named in the records, and how their output is shown.

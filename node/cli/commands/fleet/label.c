@@ -124,9 +124,8 @@ static int sign_labels(struct session *session, const struct directory_node *nod
 {
     struct revoked_changes changes;
     revoked_changes_find(session, node, &changes);
-    const bool is_same =
-        node->labels.count == record.labels.count && labels_cover(&node->labels, &record.labels);
-    if (is_same && changes.is_doubted && !nodes_has_unvouched_key(session, node))
+    if (labels_equal(&node->labels, &record.labels) && changes.is_doubted &&
+        !nodes_has_unvouched_key(session, node))
         return nodes_check_current(session, node);
     return nodes_sign_edit(session, node, record);
 }
