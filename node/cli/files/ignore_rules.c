@@ -12,6 +12,7 @@
 
 #include "node/cli/command.h"
 #include "node/cli/files/safe_path.h"
+#include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/arena_text.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
@@ -93,24 +94,34 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
     return 0;
 }
 
-// Returns the real path of the user's own ignore file, or "". Only git knows all the places that can set it.
-static const char *global_file(void)
+// Git does follow links to the files that are not in the work tree.
+static int read_linked(struct ignore_rules *rules, int folder, const char *path)
 {
-    static char real[PATH_MAX];
-    static bool is_known;
-    char path[PATH_MAX];
-    FILE *git = is_known ? NULL
-                         : popen("git -C / config --path core.excludesFile 2>/dev/null || "
-                                 "echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
-                                 "re");
-    is_known = true;
-    if (!git)
-        return real;
-    path[fgets(path, sizeof path, git) ? strcspn(path, "\n") : 0] = '\0';
-    pclose(git);
-    if (!realpath(path, real))
-        real[0] = '\0';
-    return real;
+    AUTO_FREE char *real = realpath(
+        path[0] == '/' ? path : arena_text_format(rules->arena, "/proc/self/fd/%d/%s", folder, path), NULL);
+    return real ? read_file(rules, IGNORE_GIT, folder, real) : 0;
+}
+
+// Returns the path of the user's own ignore file for the checkout in `folder`, or "". Only git knows all the
+// places that can set it. Under sudo, the user is its caller.
+static const char *excludes_file(int folder, struct arena *arena)
+{
+    char path[PATH_MAX] = "";
+    CLEANUP(file_close_fd) int inherited = dup(folder);
+    FILE *git = popen(
+        arena_text_format(
+            arena,
+            "%sgit -C /proc/self/fd/%d config --path core.excludesFile 2>/dev/null || "
+            "git -C / config --path core.excludesFile 2>/dev/null || "
+            "echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
+            sudo_find_caller() ? "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\"; " : "",
+            inherited),
+        "re");
+    if (git) {
+        path[fgets(path, sizeof path, git) ? strcspn(path, "\n") : 0] = '\0';
+        pclose(git);
+    }
+    return arena_text(arena, bytes_of_text(path));
 }
 
 // In a submodule or worktree, .git is a file that names the folder. Worktrees share the rules of their
@@ -133,8 +144,10 @@ int ignore_read(struct ignore_rules *rules, int folder)
             rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
             rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
         }
-        RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, global_file()));
-        RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, repository_file(folder, rules->arena)));
+        if (rules->last == IGNORE_GIT) {
+            RETURN_IF_ERROR(read_linked(rules, folder, excludes_file(folder, rules->arena)));
+            RETURN_IF_ERROR(read_linked(rules, folder, repository_file(folder, rules->arena)));
+        }
     }
     RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".gitignore"));
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");
