@@ -58,6 +58,17 @@ class Workers(fleet_case.FleetCase):
         peer.stop()
         fleet.wait_until(lambda: "no peer is online" in " ".join(kiosk.status()["problems"]), 60, "the worker misses its peer")
 
+    def test_an_image_gets_only_the_names_of_its_own_kind(self):
+        peer = self.fleet.first_node("hub")
+        tokens = {"gw1": ("--label", "role=kiosk"), "gw2": ("--label", "role=gateway", "--uses", "9"), "kiosk1": ("--label", "role=kiosk", "--uses", "9")}
+        for name, terms in tokens.items():
+            self.fleet.join(name, peer, "--worker", *terms, start=False)
+            peer.run("expel", name)
+        image = peer.run("invite", "--worker", *tokens["kiosk1"]).stdout
+        for name in "gw1", "gw2":
+            self.assertIn("another kind of token", self.fleet.node("thief").run("join", "-", "--name", name, stdin=image, status=fleet.FAILED).stderr)
+        self.fleet.node("flashed").run("join", "-", "--name", "kiosk1", stdin=image)
+
     def test_a_chosen_name_attracts_no_work_of_peers(self):
         peer = self.fleet.first_node("web1")
         self.fleet.join("vault", peer, start=False)

@@ -134,16 +134,26 @@ enum name_use { // what a node's name means for a new node that asks for it
     NAME_TAKEN,
 };
 
+// Returns true if the node has joined, like a flashed device, with a token for several uses that gives what
+// `terms` give.
+static bool has_joined_alike(const struct directory_node *node, const struct invite *terms)
+{
+    const struct invite *former = node->admission ? &node->admission->invite->body.invite : NULL;
+    return former && former->uses != 1 && node->is_worker == terms->is_worker &&
+           labels_equal(&former->labels, &terms->labels);
+}
+
 // The name of an expelled node is free. So is that of one that has left, for a token that may replace it. A
-// token for several uses may lie on every copy of an image, so it replaces no node, and a worker's never gets
-// the name of a former peer, which jobs, triggers and secrets may still refer to.
+// token for several uses may lie on every copy of an image, so it replaces no node. A worker's gets only the
+// names of expelled nodes of its own kind, because jobs, triggers and secrets may still refer to a name.
 static enum name_use name_use_of(const struct ingest *ingest, const struct directory_record *invite,
                                  const struct directory_node *node)
 {
     const struct invite *terms = &invite->body.invite;
     const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
     if (node->is_revoked)
-        return terms->uses != 1 && terms->is_worker && !node->is_worker ? NAME_TAKEN : NAME_FREE;
+        return terms->uses == 1 || !terms->is_worker || has_joined_alike(node, terms) ? NAME_FREE
+                                                                                      : NAME_TAKEN;
     if (terms->uses != 1 || !directory_record_is_unrestricted(invite, NULL, &ingest->self->authority) ||
         (terms->is_worker && !node->is_worker))
         return NAME_TAKEN;
@@ -170,8 +180,8 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
         else if (node->is_revoked)
             (void)refuse(
                 ingest, link,
-                "%s was the name of a peer; choose another name with --name, or get a token for one use",
-                node->name);
+                "%s was the name of a %s; choose another name with --name, or get a token for one use",
+                node->name, node->is_worker ? "worker that had another kind of token" : "peer");
         else
             (void)refuse(ingest, link,
                          "a node named %s %s; choose another name with --name, or get a token from "
