@@ -5,6 +5,7 @@
 
 #include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
+#include "node/cli/client/attach_choices.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -29,6 +30,7 @@ void exported_remember(const struct trust *trust, const struct definition *job, 
     seen_raise(trust->seen, all, seen_get(trust->seen, all) + !seen_get(trust->seen, one));
     seen_raise(trust->seen, one, stamp);
     seen_raise(trust->seen, key_of(trust, job, &UNKNOWN.key), stamp);
+    attach_choices_note_export(trust->seen, job);
 }
 
 static struct print_text id_of(const struct node_id *author)

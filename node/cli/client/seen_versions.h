@@ -34,8 +34,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_OWN_STAMP = 17,
     SEEN_PATTERN = 18, // by signer, job and a `collect` pattern that the user has chosen; the mark is 1
     // By job, the mark counts the user's changes to what an upload leaves out. By job and those rules, it is
-    // the
-    // count when they last came into use.
+    // the count when they last came into use.
     SEEN_EXCLUDES = 19,
     SEEN_EXPORT = 20, // see exported_jobs.h
     SEEN_NODE_FOLDER =
@@ -45,7 +44,9 @@ enum seen_kind { // the numbers are part of the file's format
     // By job, incarnation and signer, the highest version; a zero signer stands for the user's confirmed
     // edits. A signer chooses its stamps, so they alone do not show which version is later.
     SEEN_VERSION = 23,
-    SEEN_ATTACHED = 24, // by the hash of attached files that the user has signed; the mark is 1
+    SEEN_ATTACHED = 24,      // by the hash of attached files that the user has signed; the mark is 1
+    SEEN_PATHS = 25,         // like SEEN_EXCLUDES, for the paths of an upload
+    SEEN_FOREIGN_PATHS = 26, // by job; odd from an export of others' paths or excludes until a confirmation
 };
 
 struct definition;

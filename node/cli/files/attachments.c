@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "node/cli/client/attach_choices.h"
 #include "node/cli/files/archive.h"
 #include "node/cli/files/manifest.h"
 #include "node/cli/output/arena_text.h"
@@ -152,53 +153,6 @@ int attachments_check_kept(const struct job_schema_job *job, const struct defini
                : refuse(files, "`content` names the old files; remove it from `attach` to read the paths");
 }
 
-static struct hash key_of_rules(const struct definition *job)
-{
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    buffer_add_format(&text, "%s %d", job->name, job->files.keeps_ignored);
-    for (size_t i = 0; i < job->files.exclude_count; i++)
-        buffer_add_format(&text, "\n%s", job->files.excludes[i]);
-    buffer_add_u8(&text, 0);
-    return seen_key(SEEN_EXCLUDES, job->namespace_name, (const char *)text.data);
-}
-
-// Returns true if the job has the rules of the user's last upload for it or, before the first, has none.
-static bool has_own_rules(const struct seen_versions *seen, const struct definition *job)
-{
-    const uint64_t count = seen_get(seen, seen_key(SEEN_EXCLUDES, job->namespace_name, job->name));
-    return count ? seen_get(seen, key_of_rules(job)) == count
-                 : !job->files.exclude_count && !job->files.keeps_ignored;
-}
-
-static void remember_rules(struct seen_versions *seen, const struct definition *job)
-{
-    if (transient_is_job(job->name) || has_own_rules(seen, job))
-        return;
-    const struct hash key = seen_key(SEEN_EXCLUDES, job->namespace_name, job->name);
-    seen_raise(seen, key, seen_get(seen, key) + 1);
-    seen_raise(seen, key_of_rules(job), seen_get(seen, key) + 1);
-}
-
-int attachments_check_rules(const struct session *session, const struct job_schema_job *job,
-                            const struct definition *base)
-{
-    const struct command_line *line = session->signer.line;
-    if (!job->attach_prefix || has_own_rules(session->trust.seen, base))
-        return COMMAND_DONE;
-    bool has_excludes = command_line_has(line, "exclude");
-    const char *unset;
-    for (size_t i = 0; (unset = command_line_find_nth(line, "unset", i)); i++)
-        has_excludes |= strcmp(unset, "exclude") == 0;
-    if (has_excludes && (!job->definition.files.keeps_ignored || command_line_has(line, "attach-ignored")))
-        return COMMAND_DONE;
-    AUTO_FREE char *excludes = print_commas(base->files.excludes, base->files.exclude_count);
-    return print_failure("the job's excludes (%s) are not those of your last upload from this machine; give "
-                         "each --exclude, or --unset exclude%s",
-                         excludes[0] ? excludes : "none",
-                         base->files.keeps_ignored ? ", and also --attach-ignored or --unset attach-ignored"
-                                                   : "");
-}
-
 // Returns why the session cannot upload, or NULL. `kept` is NULL, or a job whose files must be replicated.
 static const char *find_obstacle(struct session *session, const struct definition *kept)
 {
@@ -289,7 +243,7 @@ int attachments_upload(struct attachments *attachments, struct session *session,
     if (!attachment.ref.size_bytes || (is_unchanged && !origin.prefix))
         return COMMAND_DONE;
     if (origin.prefix)
-        remember_rules(session->trust.seen, definition);
+        attach_choices_note_upload(session->trust.seen, definition);
     name_join_job(definition->namespace_name, definition->name, attachment.job);
     // The jobs of a batch share one upload. Others may have different signers.
     if (!definition->batch.count || !FIND_BY(attachments->items, attachments->count, ref, &attachment.ref)) {

@@ -26,10 +26,6 @@ int attachments_hash(struct job_schema_job *job, struct arena *arena) WARN_UNUSE
 // Fails if the job names new paths or excludes, but keeps the content of its present version `base`, which
 // may be NULL.
 int attachments_check_kept(const struct job_schema_job *job, const struct definition *base) WARN_UNUSED;
-// Fails if local files would be read by rules from `base` that this user has not chosen. Its signer could
-// have added or removed one to get at a private file.
-int attachments_check_rules(const struct session *session, const struct job_schema_job *job,
-                            const struct definition *base) WARN_UNUSED;
 
 struct attachments_origin {
     const char *prefix; // the job's attach_prefix

@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import pwd
+import re
 import signal
 import struct
 import threading
@@ -202,6 +203,21 @@ class FileTrust(fleet_case.FleetCase):
             self.sh(f"katydid set j --attach src; katydid --keys bobs --operator {bob} set j --attach f {change}; katydid set j --note $RANDOM")
             self.assertIn("not those of your last upload", self.sh("katydid set j --attach src", 1))
             self.sh("katydid set j --attach src --exclude private --unset attach-ignored")
+
+    def test_no_other_key_chooses_what_a_job_file_uploads(self):
+        bob = self.a.operator("bob")
+        edit = "VISUAL=\"sed -i -E 's/, content: [^}]*//'\" katydid edit j"
+        export = "katydid export | sed -E 's/, content: [^}]*//' >j.yaml; katydid apply j.yaml"
+        self.sh(f"touch src/private; katydid add j $U --attach src --exclude private -- true; touch src/new; {edit}; {export}")
+        for change, shown in ("--attach src --unset exclude", "excludes nothing"), ("--attach src --attach f --exclude private", "sends f"):
+            self.sh(f"katydid set j --attach src --exclude private; katydid --keys bobs --operator {bob} set j {change}")
+            self.assertIn(shown, self.sh(edit, 1))
+            self.sh("katydid set j --note $RANDOM")  # now the version is the user's
+            self.assertIn(shown, self.sh(edit, 1))
+            said = self.sh(export, 1)
+            self.assertIn(shown, said)
+        self.sh("katydid apply j.yaml " + re.search(r"--accept\s+\w+", said)[0].replace("\n", " "))
+        self.sh("echo more >>f; katydid apply j.yaml; sed -i s/private/other/ j.yaml; katydid apply j.yaml")
 
     def test_cp_trusts_nothing_that_others_could_move_into_a_drop_folder(self):
         self.sh("mkdir -m 1777 tmp; mkdir -m 777 tmp/d; install -m 666 /dev/null tmp/f; chmod 700 f; katydid cp $U f a:$PWD/tmp/")

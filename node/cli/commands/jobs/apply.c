@@ -8,6 +8,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/active_runs.h"
+#include "node/cli/client/attach_choices.h"
 #include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
@@ -677,8 +678,10 @@ int apply_run(const struct command_line *line, const struct apply_revert *revert
     if (plan.replaces && plan.set.job_count != 1)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
-    for (size_t i = 0; i < plan.set.job_count; i++)
-        if (sign_fill_user(&plan.session.signer, &plan.set.jobs[i].definition) != COMMAND_DONE)
+    for (struct job_schema_job *job = plan.set.jobs; job < plan.set.jobs + plan.set.job_count; job++)
+        if (sign_fill_user(&plan.session.signer, &job->definition) != COMMAND_DONE ||
+            (job->attach_prefix &&
+             attach_choices_check_file(&plan.session.signer, &job->definition, NULL, job->signed_by)))
             return COMMAND_FAILED; // like any other error in a file
     RETURN_IF_ERROR(join_key_choose(plan.set.jobs, plan.set.job_count, &plan.session, &plan.set.arena));
     RETURN_IF_ERROR(upstream_warnings_print(plan.set.jobs, plan.set.job_count, &plan.session));

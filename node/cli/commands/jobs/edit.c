@@ -10,6 +10,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/active_runs.h"
+#include "node/cli/client/attach_choices.h"
 #include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
@@ -235,6 +236,11 @@ static int apply_edits(struct editing *editing)
         status = join_key_choose(job, 1, editing->session, &editing->set.arena);
     if (status == COMMAND_DONE)
         status = upstream_warnings_print(job, 1, editing->session);
+    const struct signer *signer = &editing->session->signer;
+    if (status == COMMAND_DONE && job->attach_prefix)
+        status = attach_choices_check_file(
+            signer, &job->definition, editing->base.definition,
+            gate_is_adopted(signer, &(struct gate_origin){.key = editing->view->signed_.signer_id}));
     if (status == COMMAND_DONE)
         status = upload_files(editing, job);
     if (status != COMMAND_DONE) {
@@ -293,7 +299,8 @@ static int set(struct editing *editing)
     if (!hash_equal(&wanted, &present))
         RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));
     RETURN_IF_ERROR(upstream_warnings_print(&job, 1, editing->session));
-    RETURN_IF_ERROR(attachments_check_rules(editing->session, &job, before));
+    if (job.attach_prefix)
+        RETURN_IF_ERROR(attach_choices_check_options(&editing->session->signer, &job.definition, before));
     RETURN_IF_ERROR(upload_files(editing, &job));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
