@@ -27,6 +27,7 @@ struct directory_record {
     struct node_id signer;
     struct node_id subject; // node that the record describes; zero for an invite
     uint32_t size;          // size of `envelope` in bytes
+    uint32_t next_use;      // of a valid invite: 1 more than the highest use in its admissions, or 0
     uint8_t kind;           // enum envelope_kind
     bool is_live;           // valid under the current authority log and not superseded
     bool is_charged;        // counts towards the share of a key

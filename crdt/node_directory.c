@@ -12,6 +12,7 @@ enum {
     RECORDS_PER_NODE = 8,
     RESERVED_NODE_COUNT = 1024, // of LIMIT_MEMBER_COUNT_MAX, for keys without restrictions
     CEILING_BYTES = 128 * 1024 * 1024,
+    REVOCATION_BYTES_MIN = 2048, // charged for that of a token; the revocation of its key must list them all
 };
 
 enum origin { FROM_PEER, FROM_CLIENT, FROM_DISK };
@@ -36,6 +37,8 @@ static void clear_nodes(struct directory *directory)
     tree_init(&directory->names, compare_named);
     tree_init(&directory->peers, compare_peer);
     directory->last = NULL;
+    invite_tokens_deinit(&directory->tokens);
+    invite_tokens_init(&directory->tokens);
 }
 
 void directory_init(struct directory *directory)
@@ -256,7 +259,9 @@ static struct share_owner owner_of(const struct directory *directory, const stru
 
 static struct share_amount amount_of(const struct directory_record *record)
 {
-    return (struct share_amount){record->kind == ENVELOPE_ADMISSION, record->size};
+    const bool revokes_token = record->kind == ENVELOPE_INVITE && !record->body.invite.uses;
+    return (struct share_amount){record->kind == ENVELOPE_ADMISSION,
+                                 MAX_OF(record->size, revokes_token ? REVOCATION_BYTES_MIN : 0U)};
 }
 
 static void charge(struct directory *directory, const struct authority_log *log,
@@ -292,15 +297,21 @@ static void apply(struct directory *directory, const struct authority_log *log,
         record->next = directory->final_revocations;
         directory->final_revocations = record;
     }
-    if (record->kind == ENVELOPE_INVITE)
+    if (record->kind == ENVELOPE_INVITE) {
+        record->next_use = 0;
+        invite_tokens_add_invite(&directory->tokens, log, record);
         return;
+    }
     struct directory_node *node = node_of(directory, record);
     if (record->kind == ENVELOPE_KEYS)
         replace_keys(directory, node);
     if (record->kind == ENVELOPE_ADMISSION) {
         struct directory_node *inviter = tree_find(&directory->nodes, &record->signer);
         inviter->has_admitted = true;
-        record->invite = tree_find(&directory->records, &record->body.admission.invite);
+        struct directory_record *invite = tree_find(&directory->records, &record->body.admission.invite);
+        invite->next_use = MAX_OF(invite->next_use, record->body.admission.use + 1);
+        record->invite = invite;
+        invite_tokens_add_admission(&directory->tokens, node, record);
     }
     directory_node_add(node, record);
     directory->expelled_count -= node->is_expelled;

@@ -32,6 +32,7 @@
 
 #include "crdt/directory_node.h"
 #include "crdt/fair_share.h"
+#include "crdt/invite_tokens.h"
 #include "crdt/record_queue.h"
 #include "crdt/set_fingerprint.h"
 #include "crdt/set_reconcile.h"
@@ -44,9 +45,10 @@ struct directory {
     struct tree records;                        // valid records (struct directory_record), by record id
     struct tree inactive;                       // records that are invalid now but may become valid again
     struct directory_record *final_revocations; // list of the valid invites that have `is_final`
-    size_t expelled_count;                      // expelled nodes, which do not count towards the limit
-    struct share_accounts shares;               // an entry is an admission of a node that is not expelled
-    size_t charged_count;                       // records in `shares`
+    struct invite_tokens tokens;
+    size_t expelled_count;        // expelled nodes, which do not count towards the limit
+    struct share_accounts shares; // an entry is an admission of a node that is not expelled
+    size_t charged_count;         // records in `shares`
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;

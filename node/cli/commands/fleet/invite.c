@@ -401,7 +401,7 @@ static int handle_invite(struct listing *listing, struct bytes record, bool with
     }
     if (!with_spent)
         show_invite(listing, by ? by->name : "?", &invite,
-                    directory_count_token_uses(&listing->session.directory, &parsed, NULL).count);
+                    invite_tokens_count_nodes(&listing->session.directory.tokens, &parsed));
     if (listing->revokes && with_spent == listing->is_unrestricted)
         revoke_invite(listing, &invite);
     return COMMAND_DONE;

@@ -25,18 +25,6 @@ join_sessions_next_record(const struct net *net, const struct directory_record *
     return last;
 }
 
-const struct directory_record *join_sessions_find_revocation(const struct net *net,
-                                                             const struct directory_record *invite)
-{
-    const struct directory_record *record = NULL;
-    while ((record = join_sessions_next_record(net, record, ENVELOPE_INVITE)))
-        if (record->body.invite.uses == 0 && directory_record_has_token(record, &invite->body.invite) &&
-            (node_id_equal(&record->signer, &invite->signer) ||
-             directory_record_is_unrestricted(record, &record->id.hash, &net->self->authority)))
-            break;
-    return record;
-}
-
 void join_sessions_add(struct net *net, const struct join_session *session)
 {
     *APPEND(net->joins.sessions, net->joins.count, net->joins.capacity) = *session;
@@ -76,12 +64,11 @@ struct invite_uses join_sessions_count_uses(const struct net *net, const struct 
 const struct directory_record *join_sessions_next_open(const struct net *net,
                                                        const struct directory_record *last)
 {
-    static const struct public_key no_key;
+    const struct invite_tokens *tokens = &net->self->directory.tokens;
     while ((last = join_sessions_next_record(net, last, ENVELOPE_INVITE))) {
         const struct invite *invite = &last->body.invite;
-        if (last->is_live && invite->expires_ms > net->self->wall_ms &&
-            !join_sessions_find_revocation(net, last) &&
-            !join_sessions_count_uses(net, &last->id, &no_key).is_spent)
+        if (invite->expires_ms > net->self->wall_ms && !invite_tokens_is_revoked(tokens, last) &&
+            MAX_OF(last->next_use, invite_tokens_count_nodes(tokens, last)) < invite->uses)
             break;
     }
     return last;

@@ -47,10 +47,6 @@ const struct directory_record *join_sessions_next_record(const struct net *net,
 // start; returns NULL at the end.
 const struct directory_record *join_sessions_next_open(const struct net *net,
                                                        const struct directory_record *last);
-// Returns the record that revokes the invite's token, or NULL if there is none. It is an invite with the same
-// token and zero uses, signed by the same key or by one without restrictions.
-const struct directory_record *join_sessions_find_revocation(const struct net *net,
-                                                             const struct directory_record *invite);
 // Counts the uses of an invite. `key` is the public key of the joining node.
 struct invite_uses join_sessions_count_uses(const struct net *net, const struct record_id *invite,
                                             const struct public_key *key);

@@ -37,11 +37,11 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
 // Sends the record without its body, which the client does not need. The bodies of one key's records could
 // overflow the client's queue, and so prevent the key's revocation.
 static void reply_header(struct api *api, uint64_t client, const struct record_id *id,
-                         const struct table_record *record)
+                         const uint8_t *envelope)
 {
     uint8_t header[ENVELOPE_HEADER_SIZE] = {0};
-    memcpy(header, record->envelope, sizeof header - sizeof(uint32_t)); // all but the size of the body
-    header[1] = ENVELOPE_VERSION; // without the proof of a group signature
+    memcpy(header, envelope, sizeof header - sizeof(uint32_t)); // all but the size of the body
+    header[1] = ENVELOPE_VERSION;                               // without the proof of a group signature
     reply_with_id(api, client, id, bytes_of(header, sizeof header));
 }
 
@@ -53,7 +53,7 @@ static void reply_jobs(struct api *api, uint64_t client, const struct node_id *s
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
             if (node_id_equal(&by, signer) && table_job_outlasts_signer(record, api->self->wall_ms))
-                reply_header(api, client, &record->id, record);
+                reply_header(api, client, &record->id, record->envelope);
         }
 }
 
@@ -68,7 +68,7 @@ static void reply_outlines(struct api *api, uint64_t client, const struct node_i
         if (node_id_equal(&by, signer) && !table_record_is_crafted(job->incarnation, api->self->wall_ms) &&
             completions_may_reach_worker(api->ingest->sources, name) &&
             outlines_find(api->self, job, &id) == OUTLINES_VALID)
-            reply_header(api, client, &id, job->active);
+            reply_header(api, client, &id, job->active->envelope);
     }
 }
 
@@ -81,7 +81,7 @@ static void reply_nodes(struct api *api, uint64_t client, const struct node_id *
             const struct directory_record *invite = record->invite;
             bool is_invited = invite && node_id_equal(&invite->signer, signer);
             if (is_invited)
-                reply_with_id(api, client, &invite->id, directory_record_bytes(invite));
+                reply_header(api, client, &invite->id, invite->envelope);
             if (is_invited || node_id_equal(&record->signer, signer))
                 reply_with_id(api, client, &record->id, directory_record_bytes(record));
         }
@@ -99,7 +99,7 @@ static void reply_unseated(struct api *api, uint64_t client, const struct node_i
                 : NULL;
         if (!invite || !node_id_equal(&invite->signer, signer))
             continue;
-        reply_with_id(api, client, &invite->id, directory_record_bytes(invite));
+        reply_header(api, client, &invite->id, invite->envelope);
         reply_with_id(api, client, &record->id, directory_record_bytes(record));
     }
 }
@@ -110,7 +110,7 @@ static void reply_revocations(struct api *api, uint64_t client, const struct nod
     for (const struct directory_record *record = NULL;
          (record = join_sessions_next_record(api->net, record, ENVELOPE_INVITE));)
         if (!record->body.invite.uses && node_id_equal(&record->signer, signer))
-            reply_with_id(api, client, &record->id, directory_record_bytes(record));
+            reply_header(api, client, &record->id, record->envelope);
 }
 
 // Sends the definitions of the transient jobs that `signer` signed.

@@ -171,7 +171,7 @@ static void check_tokens(const struct api *api, struct problem_list *found)
         }
         const char *name = last->body.admission.name;
         if (node_count > last->invite->body.invite.uses &&
-            !join_sessions_find_revocation(api->net, last->invite))
+            !invite_tokens_is_revoked(&api->self->directory.tokens, last->invite))
             problem_add(found, problem_about(CONTROL_OF_NODE, name),
                         reason_make(REASON_FINDING_TOKEN_OVERUSED, name));
     }

@@ -215,7 +215,7 @@ static bool is_token_refused(struct ingest *ingest, struct link *link, const str
                              const struct invite_uses *uses)
 {
     const struct invite *invite = &record->body.invite;
-    if (join_sessions_find_revocation(ingest->net, record))
+    if (invite_tokens_is_revoked(&ingest->self->directory.tokens, record))
         (void)refuse(ingest, link, "this token was revoked; get a new one with `katydid invite`");
     else if (link->is_outdated)
         (void)refuse(ingest, link,

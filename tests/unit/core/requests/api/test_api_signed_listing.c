@@ -133,6 +133,19 @@ static void invite_is_open_until_expired_or_revoked(void **state)
     assert_int_equal(count_invites(), 0);
 }
 
+// Padded invites could otherwise overflow the client's queue, and so prevent the revocation of their key.
+static void invites_are_listed_without_their_bodies(void **state)
+{
+    (void)state;
+    add_invite(1, 0, SUPPORT_WALL_MS + 1000);
+    const struct support_replies *got = query_signed_by(&core->keys.alice);
+    size_t count = 0;
+    for (size_t i = 0; i < got->count; i++)
+        count += got->replies[i].is.record.data[HASH_SIZE] == ENVELOPE_INVITE &&
+                 got->replies[i].is.record.size == HASH_SIZE + ENVELOPE_HEADER_SIZE;
+    assert_int_equal(count, 1);
+}
+
 // A revocation that the list omitted would become void with its signer's key, and reopen the token.
 static void revocations_of_tokens_are_listed(void **state)
 {
@@ -149,6 +162,7 @@ int main(void)
         SUPPORT_CORE_TEST(effective_records_of_a_signer_are_listed),
         SUPPORT_CORE_TEST(highest_deletion_below_a_crafted_one_is_listed),
         SUPPORT_CORE_TEST(revocations_of_tokens_are_listed),
+        SUPPORT_CORE_TEST(invites_are_listed_without_their_bodies),
         SUPPORT_CORE_TEST(malformed_signer_id_is_refused),
         SUPPORT_CORE_TEST(outline_that_a_worker_needs_is_listed),
         SUPPORT_CORE_TEST(invite_is_open_until_expired_or_revoked),

@@ -85,9 +85,9 @@ static void expired_or_revoked_invite_is_not_open(void **state)
     const struct record_id first = invite(1, 1);
     (void)invite(2, 1);
     const struct directory_record *record = directory_find_record(&core->self.directory, &first);
-    assert_null(join_sessions_find_revocation(&core->net, record));
+    assert_false(invite_tokens_is_revoked(&core->self.directory.tokens, record));
     (void)invite(1, 0);
-    assert_non_null(join_sessions_find_revocation(&core->net, record));
+    assert_true(invite_tokens_is_revoked(&core->self.directory.tokens, record));
     assert_int_equal(count_open(), 1);
     support_core_advance(core, EXPIRES_MS);
     assert_int_equal(count_open(), 0);
