@@ -137,7 +137,7 @@ bool revoked_changes_exist(const struct authority_log *log)
 bool revoked_changes_affect_selection(const struct revoked_changes *changes,
                                       const struct directory_node *node)
 {
-    return changes->has_taken_name || changes->has_lost_label ||
+    return changes->is_invited || changes->has_taken_name || changes->has_lost_label ||
            changes->without.is_worker != node->is_worker ||
            !labels_equal(&changes->without.labels, &node->labels);
 }

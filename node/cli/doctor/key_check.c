@@ -44,7 +44,7 @@ static void find_doubted_nodes(struct doctor_context *doctor, const struct comma
     if (!first)
         return;
     report_add(&doctor->report, &FINDING,
-               "a revoked key has changed the name, labels or role of %s (%s in all), and jobs select by "
+               "a revoked key has chosen the name, labels or role of %s (%s in all), and jobs select by "
                "those; check `katydid members`, "
                "then correct, expel or accept each",
                first->name, print_count(count, "node").text);

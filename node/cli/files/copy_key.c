@@ -17,7 +17,7 @@ static int check_revoked_changes(const struct session *session, const struct dir
 {
     struct revoked_changes changes;
     revoked_changes_find(session, node, &changes);
-    if (changes.has_taken_name)
+    if (changes.has_taken_name || changes.is_invited)
         return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
                              "members`, then expel it, or accept it with `%s`",
                              node->name, print_hex(&node->id, 4).text, revoked_changes_remedy(node).text);

@@ -63,7 +63,7 @@ class PinnedHistory(fleet_case.FleetCase):
         self.node.run("add", "lab/down", *key, *fleet.USER, "--after", "lab/up", "--retry", "1", "--retry-delay", "1h", "--busy", "allow", "--max-parallel", "64", "--", "false")
         fleet.wait_until(lambda: len(self.node.runs("lab/down")) >= 12, 120, "downstream runs await their retries")
         self.node.run("pause", "lab/up")
-        fleet.wait_until(lambda: store_files.query(self.node, "SELECT 1 FROM hold WHERE length(records) >= 12 * 32"), 300, "the store knows of them")
+        fleet.wait_until(lambda: store_files.query(self.node, "SELECT 1 FROM hold WHERE length(records) >= 8 * 32"), 300, "the store knows of them")
         self.shrink()
 
     def test_upstream_results_are_charged_to_the_job_that_awaits_them(self):

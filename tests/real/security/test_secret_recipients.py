@@ -140,12 +140,16 @@ class RevokedKey(fleet_case.FleetCase):
         self.revoke()
         self.assertIn("secret PW is unchanged", self.set_secret("PW", "--all")[1])
         self.assertEqual(self.set_secret("PW", "--all", "--yes")[0], ["db", "hub"])
+        self.assertIn("secret PW is unchanged", self.set_secret("PW")[1])  # it may have been chosen during the theft
+        self.assertEqual(self.set_secret("NEW", "--all")[0], ["hub"])
+        self.assertIn("a revoked key gave", " ".join(self.hub.run("cp", __file__, "d*:" + self.fleet.path("copy"), *fleet.USER, status=1).stderr.split()))
+        self.hub.run("role", "*", "peer")
         self.hub.run("secret", "set", "PW", stdin="next")
 
     def test_its_labels_are_accepted_in_one_command_and_inherited_only_then(self):
         self.fleet.join("kiosk", self.hub, start=False)
         self.hub.run("--operator", self.anna, "label", "*", "role=db")
-        self.assertIn("has labelled 2 nodes", self.revoke())
+        self.assertIn("labelled 2 nodes", self.revoke())
         self.assertIn("would inherit", " ".join(self.hub.run("invite", "--replace", "kiosk", status=fleet.FAILED).stderr.split()))
         self.hub.run("role", "*", "peer")
         self.hub.run("invite", "--replace", "kiosk")

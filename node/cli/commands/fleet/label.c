@@ -236,7 +236,7 @@ static int accept_matches(struct session *session, const char *pattern, bool is_
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         struct revoked_changes changes;
         revoked_changes_find(session, node, &changes);
-        if (node->is_revoked || node->is_worker != is_worker || !changes.is_doubted ||
+        if (node->is_revoked || node->has_lost_name || node->is_worker != is_worker || !changes.is_doubted ||
             !name_glob(pattern, node->name))
             continue;
         RETURN_IF_ERROR(nodes_check_holder(session, node));

@@ -180,7 +180,7 @@ bool revocation_check_restored(const struct session *session, const struct revoc
     return is_complete;
 }
 
-// Returns true if secrets will ask about the node because of its labels.
+// Returns true if secrets and `cp` will ask about the node.
 static bool warn_of_node(const struct session *session, const struct directory_node *node)
 {
     struct revoked_changes changes;
@@ -198,7 +198,7 @@ static bool warn_of_node(const struct session *session, const struct directory_n
         print_notice("a revoked key has made the worker %s a peer, which reads all jobs; `katydid role %s "
                      "worker` undoes that",
                      changes.without.name, id.text);
-    return !node->is_revoked && changes.without.labels.count < node->labels.count;
+    return !node->is_revoked && revoked_changes_affect_selection(&changes, node);
 }
 
 void revocation_warn_of_nodes(struct session *session, struct bytes entries)
@@ -211,14 +211,15 @@ void revocation_warn_of_nodes(struct session *session, struct bytes entries)
     directory_init(&session->directory);
     if (nodes_load(session))
         return;
-    size_t labelled_count = 0;
+    size_t doubted_count = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
-        labelled_count += warn_of_node(session, node);
-    if (labelled_count)
+        doubted_count += warn_of_node(session, node);
+    if (doubted_count)
         print_notice(
-            "a revoked key has labelled %s, so `secret set` asks before it relies on those labels; check "
+            "a revoked key has invited or labelled %s, so `secret set`, `cp` and `exec` do not rely on that; "
+            "check "
             "`katydid members`, and accept all with `katydid role '*' peer` and `katydid role '*' worker`",
-            print_count(labelled_count, "node").text);
+            print_count(doubted_count, "node").text);
 }
 
 int revocation_check_view(struct session *session)

@@ -98,14 +98,13 @@ static void doubt_revoked(const struct secret_command *command, const struct sec
 {
     struct revoked_changes changes;
     revoked_changes_find(&command->session, item->node, &changes);
-    if (changes.has_taken_name || !secret_selects(&secret->selection, &changes.without)) {
+    if (changes.has_taken_name || !secret_selects(&secret->selection, &changes.without))
         item->doubt = "a revoked key gave it its name, labels or role";
-        item->is_new |= !secret->value_stamp;
-    } else if (changes.is_invited && (command->entry || secret->value_stamp) && item->is_new) {
+    else if (changes.is_invited)
         item->doubt = "a revoked key invited it";
-    } else {
+    else
         return;
-    }
+    item->is_new |= !secret->value_stamp;
     item->may_be_in_use = secret_is_sealed_to(command->entry, &item->node->id);
 }
 
