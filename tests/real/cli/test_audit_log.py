@@ -19,6 +19,38 @@ def changes(node, *options):
 
 
 class History(fleet_case.FleetCase):
+    def test_what_ran_on_a_worker_is_listed_whatever_became_of_the_record(self):
+        one = self.fleet.first_node()
+        bob = "--operator", one.operator("bob", "--namespace", "main", *fleet.USER)
+        eve = "--operator", one.operator("eve", "--namespace", "main", *fleet.USER)
+        worker = self.fleet.join("w", one, "--worker")
+        one.add("job", "--node", "w", "--", "true")
+        one.run("run", "job", "--wait")
+        one.stop()
+        for command in ": superseded", ": last":
+            worker.run(*bob, "set", "job", "--shell", command, status=None)
+        worker.run(*eve, "exec", *fleet.USER, "--node", "w", "--shell", ": void", status=None)
+        worker.stop()
+        one.start()
+        one.run("key", "revoke", "eve", status=None)
+        worker.start()
+        fleet.wait_until(lambda: all(word in one.run("history", "--diff").stdout for word in ("superseded", ": last", ": void")), 120, "all is listed")
+        fleet.wait_until(lambda: store_files.query(worker, "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM meta WHERE key LIKE 'handover/%')"), 60, "the copies go")
+
+    def test_a_cut_off_worker_refuses_what_it_cannot_hand_over(self):
+        one = self.fleet.first_node()
+        bob = "--operator", one.operator("bob", "--namespace", "main", *fleet.USER)
+        worker = self.fleet.join("w", one, "--worker")
+        one.add("job", "--node", "w", "--", "true")
+        one.run("run", "job", "--wait")
+        one.stop()
+        answers = (worker.run(*bob, "set", "job", "--shell", f": {number} " + "x" * 30000, status=None) for number in range(100))
+        self.assertTrue(any("no peer has logged" in " ".join(answer.stderr.split()) for answer in answers))
+        worker.run("set", "job", "--shell", ": other key", status=None)
+        self.assertIn("other key", worker.run("export").stdout)
+        one.start()
+        fleet.wait_until(lambda: not worker.run(*bob, "set", "job", "--shell", ": again", status=None).returncode, 120, "it accepts work again")
+
     def test_conditions_and_streams_are_named(self):
         one = self.fleet.first_node()
         one.add("feed", "--node", "one", "--stream", "sleep 999", "--when", "command=test -d /", "--", "true")

@@ -18,6 +18,7 @@
 #include "node/core/jobs/deliveries/inbox_arrivals.h"
 #include "node/core/jobs/deliveries/inbox_sync.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/replication/ledger.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/query_window.h"
 #include "node/core/requests/reconcile/reconciler.h"
@@ -105,6 +106,9 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
         return "this node is leaving the fleet and accepts no changes; use another node";
     if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
         return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
+    if (audit_handover_is_full(&api->ingest->ledger->handover, record))
+        return "this worker holds too many of the key's changes that no peer has logged yet; repeat this "
+               "once it reaches a peer of version 1.2, or on a peer";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
@@ -199,6 +203,8 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
         result.text = refuse_ineffective(api, record, text);
     int outcome = result.text ? INGEST_REFUSED : ingest_at_pace(api, record, &result);
     if (outcome == 0) {
+        const uint64_t ticket = audit_handover_add(&api->ingest->ledger->handover, record);
+        result.ticket = MAX_OF(result.ticket, ticket);
         fleet_spread(api->fleet, &result.id, record, NULL);
         api_watch_record(api, record);
     }
