@@ -58,12 +58,11 @@ class PinnedHistory(fleet_case.FleetCase):
         self.check_upstream_results_make_way(())
 
     def fill_with_awaited_results(self, key):
-        """Each run of lab/up leaves 64 KB that an unfinished run of lab/down needs."""
-        self.node.run("add", "lab/up", *self.guest, *fleet.USER, "--every", "1s", "--shards", "16", "--shell", LARGE)
+        """Each run of lab/up leaves 16 KB that an unfinished run of lab/down needs."""
+        self.node.run("add", "lab/up", *self.guest, *fleet.USER, "--every", "1s", "--shards", "4", "--shell", LARGE)
         self.node.run("add", "lab/down", *key, *fleet.USER, "--after", "lab/up", "--retry", "1", "--retry-delay", "1h", "--busy", "allow", "--max-parallel", "64", "--", "false")
-        fleet.wait_until(lambda: len(self.node.runs("lab/down")) >= 12, 120, "downstream runs await their retries")
+        fleet.wait_until(lambda: store_files.query(self.node, "SELECT 1 FROM hold WHERE length(records) >= 20 * 32"), 300, "the store holds 20 runs")
         self.node.run("pause", "lab/up")
-        fleet.wait_until(lambda: store_files.query(self.node, "SELECT 1 FROM hold WHERE length(records) >= 8 * 32"), 300, "the store knows of them")
         self.shrink()
 
     def test_upstream_results_are_charged_to_the_job_that_awaits_them(self):

@@ -368,6 +368,7 @@ class RootKeys(Desk):
             self.assertEqual(self.attack("put", self.one.directory, record), fleet.DONE)
         self.assertCountEqual(self.one.ask("key", "revoke", "bob")["changed_nodes"], ["planted", "two"])
         self.one.run("key", "revoke", owner)  # who has added the first node
+        self.one.run("--operator", anna, "role", "one", "peer")
         self.one.run("--operator", anna, "secret", "set", "TOKEN", "--all", stdin="marker")
         self.assertEqual(self.one.ask("secret", "list")["items"][0]["nodes"], ["one"])
 

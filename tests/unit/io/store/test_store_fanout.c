@@ -240,15 +240,18 @@ static void a_hold_keeps_a_failed_run_at_the_size_limit(void **state)
     support_rows_deinit(&rows);
 }
 
-static size_t count_charged(struct effect_write *hold)
+enum charge { HELD = 1, AWAITED = 2 }; // columns of EFFECT_QUERY_PINNED
+
+static uint64_t charged_bytes(struct effect_write *hold, enum charge charge)
 {
     struct support_rows rows;
     support_store_write(fixture, hold);
     support_store_query(fixture, &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_PINNED, .job = ""},
                         &rows);
-    const size_t count = rows.count;
+    assert_int_equal(rows.count, 1);
+    const uint64_t size_bytes = reader_u64(&(struct reader){.rest = bytes_of(rows.text[0] + 8 * charge, 8)});
     support_rows_deinit(&rows);
-    return count;
+    return size_bytes;
 }
 
 static void a_job_is_charged_for_its_retries_but_not_for_its_downstream_jobs(void **state)
@@ -259,12 +262,12 @@ static void a_job_is_charged_for_its_retries_but_not_for_its_downstream_jobs(voi
     const struct ledger_result result = support_result(&due, LEDGER_FAILED);
     ledger_results_encode(&result, 1, &body);
     const struct hash id = support_store_sign(fixture, 1, ENVELOPE_RESULT, &body);
-    assert_int_equal(count_charged(&(struct effect_write){
-                         .kind = EFFECT_WRITE_RETAIN, .job = "main/p", .value = bytes_of(&id, sizeof id)}),
-                     0);
-    assert_int_equal(count_charged(&(struct effect_write){
-                         .kind = EFFECT_WRITE_RETAIN, .job = "main/p", .after_ms = SUPPORT_WALL_MS}),
-                     1);
+    struct effect_write awaited = {.kind = EFFECT_WRITE_RETAIN,
+                                   .job = "main/p",
+                                   .value = bytes_of(&id, sizeof id)},
+                        retried = {.kind = EFFECT_WRITE_RETAIN, .job = "main/p", .after_ms = SUPPORT_WALL_MS};
+    assert_true(!charged_bytes(&awaited, HELD) && charged_bytes(&awaited, AWAITED));
+    assert_true(charged_bytes(&retried, HELD) && !charged_bytes(&retried, AWAITED));
 }
 
 static struct ledger_result task_result(int64_t due_ms, unsigned node, enum ledger_status status)

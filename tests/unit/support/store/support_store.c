@@ -110,6 +110,8 @@ static void copy_row_text(struct support_rows *rows, const struct event_row *row
         from = bytes_of_text(row->is.log_entry.what);
     else if (row->kind == EVENT_ROW_META)
         from = row->is.meta.value;
+    else if (row->kind == EVENT_ROW_LIST)
+        from = row->is.list;
     memset(text, 0, sizeof *rows->text);
     if (from.size)
         memcpy(text, from.data, MIN_OF(from.size, sizeof *rows->text - 1));

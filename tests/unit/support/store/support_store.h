@@ -24,7 +24,7 @@ struct support_store {
 
 struct support_rows {       // rows of a query; their pointers are no longer valid, so use `text`
     struct event_row *rows; // owned
-    char (*text)[64];       // owned; the start of each row's segment data, event-log text or meta value
+    char (*text)[64];       // owned; the start of each row's segment data, event-log text, meta value or list
     size_t count;
     size_t capacity;
     bool more;
