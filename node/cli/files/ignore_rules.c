@@ -14,6 +14,7 @@
 #include "node/cli/files/safe_path.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
 
@@ -94,34 +95,65 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
     return 0;
 }
 
-// Git does follow links to the files that are not in the work tree.
-static int read_linked(struct ignore_rules *rules, int folder, const char *path)
+static struct { // real paths, or NULL
+    bool is_known;
+    char *own, *callers;
+} global;
+
+static char *resolve(int folder, const char *path)
 {
-    AUTO_FREE char *real = realpath(
-        path[0] == '/' ? path : arena_text_format(rules->arena, "/proc/self/fd/%d/%s", folder, path), NULL);
-    return real ? read_file(rules, IGNORE_GIT, folder, real) : 0;
+    AUTO_FREE char *full = path[0] == '/' ? NULL : print_new("/proc/self/fd/%d/%s", folder, path);
+    return realpath(full ? full : path, NULL);
 }
 
-// Returns the path of the user's own ignore file for the checkout in `folder`, or "". Only git knows all the
-// places that can set it. Under sudo, the user is its caller.
-static const char *excludes_file(int folder, struct arena *arena)
+// Returns the real path of what `command` prints in its first line, or NULL. The caller frees it.
+static char *ask_path(int folder, const char *command)
 {
     char path[PATH_MAX] = "";
-    CLEANUP(file_close_fd) int inherited = dup(folder);
-    FILE *git = popen(
-        arena_text_format(
-            arena,
-            "%sgit -C /proc/self/fd/%d config --path core.excludesFile 2>/dev/null || "
-            "git -C / config --path core.excludesFile 2>/dev/null || "
-            "echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
-            sudo_find_caller() ? "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\"; " : "",
-            inherited),
-        "re");
-    if (git) {
-        path[fgets(path, sizeof path, git) ? strcspn(path, "\n") : 0] = '\0';
-        pclose(git);
+    FILE *output = popen(command, "re");
+    if (output) {
+        path[fgets(path, sizeof path, output) ? strcspn(path, "\n") : 0] = '\0';
+        pclose(output);
     }
-    return arena_text(arena, bytes_of_text(path));
+    return path[0] ? resolve(folder, path) : NULL;
+}
+
+// Reads the ignore files of the user and of the caller of sudo. Only git knows all the places that can set
+// them.
+static int read_global(struct ignore_rules *rules, int folder)
+{
+#define FIND_FILE                                                                                            \
+    "git -C / config --path core.excludesFile 2>/dev/null || echo "                                          \
+    "\"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\""
+    if (!global.is_known) {
+        global.own = ask_path(folder, FIND_FILE);
+        if (sudo_find_caller())
+            global.callers = ask_path(
+                folder, "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\"; " FIND_FILE);
+    }
+    global.is_known = true;
+    RETURN_IF_ERROR(global.own ? read_file(rules, IGNORE_GIT, folder, global.own) : 0);
+    return global.callers ? read_file(rules, IGNORE_GIT, folder, global.callers) : 0;
+}
+
+// Reads a file that the checkout has chosen, by its settings or a link. A checkout can come from a node. So
+// the file can only leave out more, and must not be private, or that node could test guesses at its lines.
+static int read_chosen(struct ignore_rules *rules, int folder, const char *real)
+{
+    struct stat status;
+    const bool only_excludes = rules->only_excludes;
+    if (!real || stat(real, &status) != 0 || (global.own && strcmp(real, global.own) == 0))
+        return 0;
+    if (!(status.st_mode & S_IROTH)) {
+        print_notice("warning: a git checkout takes ignore rules from %s, which do not apply because that "
+                     "file is private; use --exclude",
+                     real);
+        return 0;
+    }
+    rules->only_excludes = true;
+    const int outcome = read_file(rules, IGNORE_GIT, folder, real);
+    rules->only_excludes = only_excludes;
+    return outcome;
 }
 
 // In a submodule or worktree, .git is a file that names the folder. Worktrees share the rules of their
@@ -135,6 +167,24 @@ static const char *repository_file(int folder, struct arena *arena)
     return arena_text_format(arena, "%s/%sinfo/exclude", git, is_worktree ? "../../" : "");
 }
 
+static int read_checkout(struct ignore_rules *rules, int folder)
+{
+    struct stat status;
+    RETURN_IF_ERROR(read_global(rules, folder));
+    CLEANUP(file_close_fd) int inherited = dup(folder);
+    AUTO_FREE char *configured = ask_path(
+        folder,
+        arena_text_format(rules->arena,
+                          "timeout 5 git -C /proc/self/fd/%d config --path core.excludesFile 2>/dev/null",
+                          inherited));
+    RETURN_IF_ERROR(read_chosen(rules, folder, configured));
+    const char *excludes = repository_file(folder, rules->arena);
+    if (fstatat(folder, excludes, &status, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISLNK(status.st_mode))
+        return read_file(rules, IGNORE_GIT, folder, excludes);
+    AUTO_FREE char *linked = resolve(folder, excludes);
+    return read_chosen(rules, folder, linked);
+}
+
 int ignore_read(struct ignore_rules *rules, int folder)
 {
     struct stat git;
@@ -144,10 +194,8 @@ int ignore_read(struct ignore_rules *rules, int folder)
             rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
             rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
         }
-        if (rules->last == IGNORE_GIT) {
-            RETURN_IF_ERROR(read_linked(rules, folder, excludes_file(folder, rules->arena)));
-            RETURN_IF_ERROR(read_linked(rules, folder, repository_file(folder, rules->arena)));
-        }
+        if (rules->last == IGNORE_GIT)
+            RETURN_IF_ERROR(read_checkout(rules, folder));
     }
     RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".gitignore"));
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");

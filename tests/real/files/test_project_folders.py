@@ -77,17 +77,18 @@ class ProjectFolders(ProjectCase):
         self.assertEqual(self.sent("--attach w/."), {"c"})
         self.sh("echo c >~/own; git config --global core.excludesFile '~/own'")
         self.assertEqual(self.sent("--attach w/."), {"b"})
-        self.sh("git -C p config core.excludesFile ~/.config/git/ignore")
-        self.assertEqual(self.sent("--attach w/."), {"c"})
-        self.sh("mv p/.git/info/exclude linked; ln -s $PWD/linked p/.git/info/exclude")
-        self.assertEqual(self.sent("--attach w/."), {"c"})
+        self.sh("touch w/d; printf 'b\\n!c' >more; git -C p config core.excludesFile $PWD/more; mv p/.git/info/exclude linked; ln -s $PWD/linked p/.git/info/exclude")
+        self.assertEqual(self.sent("--attach w/."), {"d"})
+        self.sh("chmod 600 more")  # a checkout from a node could test guesses at its lines
+        self.assertEqual(self.sent("--attach w/."), {"b", "d"})
+        self.assertIn("that file is private", " ".join(self.said.split()))
 
     @needs.mounts
     @needs.program("git")
     def test_sudo_keeps_the_rules_of_its_caller(self):
-        self.sh("git init -q p; touch p/{a,b}; mkdir -p anna/.config/git; echo a >anna/.config/git/ignore; chown -R 4321 anna; "
+        self.sh("git init -q p; touch p/{a,b,c}; mkdir -p {anna,~}/.config/git; echo c >~/.config/git/ignore; echo a >anna/.config/git/ignore; chown -R 4321 anna; "
                 "(cat /etc/passwd; echo anna:x:4321:4321::$PWD/anna:/bin/sh) >passwd")
-        self.sh("""unshare --mount sh -c 'mount --bind passwd /etc/passwd; SUDO_USER=anna katydid exec --user root --attach p/. --shell "test -e b -a ! -e a"'""")
+        self.sh("""unshare --mount sh -c 'mount --bind passwd /etc/passwd; SUDO_USER=anna katydid exec --user root --attach p/. --shell "test -e b -a ! -e a -a ! -e c"'""")
 
     def test_a_sent_link_is_followed_only_within_its_tree(self):
         self.sh("mkdir to; echo old >to/key; echo new >p/f; ln -s $PWD/to/key p/far; ln -s ../key p/near; ln -s f p/inner; "
