@@ -89,7 +89,7 @@ static bool confirm(const struct signer *signer, const struct definition *job)
     const struct hash choices[] = {key_of_choice(SEEN_PATHS, job), key_of_choice(SEEN_EXCLUDES, job)};
     const struct gate_origin origin = {
         .id = {hash_tagged("katydid-attach-choices", bytes_of(choices, sizeof choices))}};
-    print_notice("warning: what %s attaches may come from another's version, and differs from your last "
+    print_notice("warning: what %s attaches may be another key's choice, and is not that of your last "
                  "upload from this machine:",
                  job->name);
     for (size_t i = 0; i < files->source_count; i++)
@@ -109,13 +109,12 @@ static bool confirm(const struct signer *signer, const struct definition *job)
 }
 
 int attach_choices_check_file(const struct signer *signer, const struct definition *job,
-                              const struct definition *base, bool is_foreign)
+                              const struct definition *base)
 {
     struct seen_versions *seen = signer->trust->seen;
     const struct hash doubts = key_of_job(SEEN_FOREIGN_PATHS, job);
     const bool may_be_copied = base ? !are_own(seen, base) : seen_get(seen, doubts) % 2;
-    const bool differs = seen_get(seen, key_of_job(SEEN_PATHS, job)) ? !are_own(seen, job) : is_foreign;
-    if (!may_be_copied || !differs || command_line_has(signer->line, "dry-run"))
+    if (!may_be_copied || are_own(seen, job) || command_line_has(signer->line, "dry-run"))
         return COMMAND_DONE;
     if (!confirm(signer, job))
         return COMMAND_FAILED;

@@ -17,9 +17,8 @@ void attach_choices_note_export(struct seen_versions *seen, const struct definit
 int attach_choices_check_options(const struct signer *signer, const struct definition *job,
                                  const struct definition *base) WARN_UNUSED;
 // For a job file whose paths are read: asks if they may be somebody else's choice, from the version `base`
-// that is being edited or, if that is NULL, from any export. Before the first upload from this machine
-// nothing can be compared, and it asks only if the text `is_foreign`.
+// that is being edited or, if that is NULL, from any export.
 int attach_choices_check_file(const struct signer *signer, const struct definition *job,
-                              const struct definition *base, bool is_foreign) WARN_UNUSED;
+                              const struct definition *base) WARN_UNUSED;
 
 #endif

@@ -4,6 +4,9 @@
 #include <string.h>
 
 #include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/os/clock.h"
 
 // Returns the number of the entry that has revoked the record's signer, or 0.
 static uint64_t revocation_number(const struct session *session, const struct directory_record *record)
@@ -11,6 +14,12 @@ static uint64_t revocation_number(const struct session *session, const struct di
     const struct authority_log_revocation *revocation =
         authority_log_find_revocation(&session->trust.log, &record->signer);
     return revocation ? revocation->number : 0;
+}
+
+static bool has_expired(const struct session *session, const struct directory_record *record)
+{
+    return !revocation_number(session, record) &&
+           permission_has_expired(&session->trust.log, &record->signer, clock_wall_ms());
 }
 
 static bool is_successor(const struct session *session, const struct directory_node *node)
@@ -103,10 +112,12 @@ void revoked_changes_find(const struct session *session, const struct directory_
     walk.revocation_number = origin ? revocation_number(session, origin) : 0;
     ret->without = *node;
     ret->has_lost_label = false;
+    ret->has_expired_signer = origin && has_expired(session, origin);
     ret->is_invited = walk.revocation_number != 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;
+        ret->has_expired_signer |= has_expired(session, record);
         if (node->admission && !walk.before.name)
             ret->without = walk.before = directory_node_before(node, &record->id);
         if (record != origin)
@@ -129,7 +140,8 @@ void revoked_changes_find(const struct session *session, const struct directory_
 bool revoked_changes_exist(const struct authority_log *log)
 {
     for (size_t i = 0; i < log->operator_count; i++)
-        if (log->operators[i].is_revoked)
+        if (log->operators[i].is_revoked ||
+            permission_has_expired(log, &log->operators[i].id, clock_wall_ms()))
             return true;
     return false;
 }
@@ -142,12 +154,54 @@ bool revoked_changes_affect_selection(const struct revoked_changes *changes,
            !labels_equal(&changes->without.labels, &node->labels);
 }
 
-bool revoked_changes_select(const struct revoked_changes *changes, const struct definition *definition)
+// Returns true if `definition`, which selects the node, should not rely on it.
+static bool is_doubted_for(const struct revoked_changes *changes, const struct definition *definition)
 {
+    const bool sends_data = definition->files.source_count || definition->standard_input ||
+                            definition->binary_input.size || definition->environment_count;
     for (size_t i = 0; changes->has_lost_label && i < definition->selector_count; i++)
         if (strstr(definition->selectors[i], "!="))
             return true;
-    return !directory_node_is_selected(&changes->without, definition);
+    if (sends_data && (changes->is_invited || changes->has_taken_name || changes->has_expired_signer))
+        return true;
+    return (changes->has_taken_name && definition_chooses_nodes(definition)) ||
+           !directory_node_is_selected(&changes->without, definition);
+}
+
+// Prints a notice and returns true if the definition selects a node that is doubted for it.
+static bool notice_selected(struct session *session, const struct definition *definition)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        struct revoked_changes changes;
+        if (node->is_revoked || !directory_node_is_selected(node, definition))
+            continue;
+        revoked_changes_find(session, node, &changes);
+        if (!is_doubted_for(&changes, definition))
+            continue;
+        if (changes.has_expired_signer)
+            print_notice("warning: %s is selected, and " REVOKED_CHANGES_EXPIRED_TEXT, node->name);
+        else
+            print_notice("warning: %s is selected, and a revoked key gave it its name, labels or role; check "
+                         "it in `katydid members`, "
+                         "then expel it, leave it out with --not-node, or accept it with `%s`",
+                         node->name, revoked_changes_remedy(node).text);
+        return true;
+    }
+    return false;
+}
+
+int revoked_changes_check_work(struct session *session, const struct definition *work)
+{
+    if (!revoked_changes_exist(&session->trust.log))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(nodes_load(session));
+    return notice_selected(session, work) ? print_failure("nothing was sent") : COMMAND_DONE;
+}
+
+void revoked_changes_notice_job(struct session *session, const struct definition *job)
+{
+    if (!session->has_noticed_doubt && revoked_changes_exist(&session->trust.log) && !nodes_load(session))
+        session->has_noticed_doubt = notice_selected(session, job);
 }
 
 struct print_text revoked_changes_remedy(const struct directory_node *node)

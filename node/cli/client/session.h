@@ -14,6 +14,7 @@ struct session {
     struct job_view view;       // set by session_open_job() or session_find_job(), otherwise zeroed
     struct directory directory; // set by nodes_open(), otherwise zeroed
     bool has_renamed_node;      // in `directory`; no command renames one
+    bool has_noticed_doubt;     // see revoked_changes.h
     struct buffer *records;     // owned; signed records that are not yet submitted
     size_t record_count, record_capacity;
     // True with --print-records: the records are written to stdout instead of being submitted.

@@ -217,6 +217,7 @@ class FileTrust(fleet_case.FleetCase):
             said = self.sh(export, 1)
             self.assertIn(shown, said)
         self.sh("katydid apply j.yaml " + re.search(r"--accept\s+\w+", said)[0].replace("\n", " "))
+        self.assertIn("sends f", self.sh(f"cp -r {self.fleet.keys} laptop; rm laptop/versions; " + edit.replace("katydid", "katydid --keys laptop"), 1))
         self.sh("echo more >>f; katydid apply j.yaml; sed -i s/private/other/ j.yaml; katydid apply j.yaml")
 
     def test_cp_trusts_nothing_that_others_could_move_into_a_drop_folder(self):

@@ -104,6 +104,8 @@ class RevokedKey(fleet_case.FleetCase):
             self.assertIn("a revoked key gave it", " ".join(self.hub.run("exec", "--where", where, *fleet.USER, "--", "true", status=1).stderr.split()))
         self.hub.run("exec", "--where", "public!=yes", "--not-node", "kiosk", *fleet.USER, "--", "true")
         self.hub.run("exec", *fleet.USER, "--", "true")
+        self.assertIn("kiosk is selected", self.hub.run("submit", "--where", "role=db", *fleet.USER, "--", "true", status=1).stderr)
+        self.assertIn("kiosk is selected", self.hub.run("add", "job", "--where", "role=db", *fleet.USER, "--", "true").stderr)
         self.assertIn("labels or role of kiosk", " ".join(self.hub.run("doctor", status=None).stdout.split()))
         self.hub.run("role", "kiosk", "peer")
         self.assertNotIn("revoked key", " ".join(self.hub.run("doctor", status=None).stdout.split()))
@@ -143,8 +145,19 @@ class RevokedKey(fleet_case.FleetCase):
         self.assertIn("secret PW is unchanged", self.set_secret("PW")[1])  # it may have been chosen during the theft
         self.assertEqual(self.set_secret("NEW", "--all")[0], ["hub"])
         self.assertIn("a revoked key gave", " ".join(self.hub.run("cp", __file__, "d*:" + self.fleet.path("copy"), *fleet.USER, status=1).stderr.split()))
+        self.assertIn("db is selected", self.hub.run("exec", "--node", "db", "--attach", __file__, *fleet.USER, "--", "true", status=1).stderr)
         self.hub.run("role", "*", "peer")
         self.hub.run("secret", "set", "PW", stdin="next")
+
+    def test_the_changes_of_an_expired_key_add_no_recipient(self):
+        self.fleet.join("kiosk", self.hub, start=False)
+        self.hub.run("--operator", self.anna, "label", "kiosk", "role=db")
+        self.hub.run("label", "hub", "role=db")
+        self.hub.run("key", "grant", "anna", "--expires", "in 2s")
+        fleet.wait_until(lambda: "expired" in self.hub.run("key", "list").stdout, 60, "the key expires")
+        nodes, notices = self.set_secret("PW", "--where", "role=db")
+        self.assertEqual(nodes, ["hub"])
+        self.assertIn("revoke or renew", notices)
 
     def test_its_labels_are_accepted_in_one_command_and_inherited_only_then(self):
         self.fleet.join("kiosk", self.hub, start=False)

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "node/cli/client/queues.h"
-#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
@@ -263,26 +262,6 @@ static int check_listed(struct session *session, const struct definition *defini
     return COMMAND_DONE;
 }
 
-// Refuses to send a command, its input or files to a node that a revoked key has put among the selected ones.
-static int check_revoked_changes(struct session *session, const struct definition *definition)
-{
-    if (!revoked_changes_exist(&session->trust.log))
-        return COMMAND_DONE;
-    RETURN_IF_ERROR(nodes_load(session));
-    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        struct revoked_changes changes;
-        if (node->is_revoked || !directory_node_is_selected(node, definition))
-            continue;
-        revoked_changes_find(session, node, &changes);
-        if (revoked_changes_select(&changes, definition))
-            return print_failure("%s is selected by a name, label or role that a revoked key gave it; check "
-                                 "it in `katydid members`, "
-                                 "then expel it, leave it out with --not-node, or accept it with `%s`",
-                                 node->name, revoked_changes_remedy(node).text);
-    }
-    return COMMAND_DONE;
-}
-
 // Checks the definition against the fleet, and lists its nodes.
 static int select_nodes(const struct command_line *line, struct session *session, struct arena *arena,
                         struct definition *definition, struct exec_nodes *nodes)
@@ -294,7 +273,7 @@ static int select_nodes(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
-    return check_revoked_changes(session, definition);
+    return COMMAND_DONE;
 }
 
 // Decides how the selected nodes are named in the records, and how their output is shown.

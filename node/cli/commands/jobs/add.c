@@ -6,6 +6,7 @@
 #include "node/calendar/text/explain.h"
 #include "node/cli/client/active_runs.h"
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/client/verified_nodes.h"
@@ -172,6 +173,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(sign_fill_user(&session.signer, &job->definition));
     RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job->definition, arena));
     RETURN_IF_ERROR(nodes_fit_pin(&session, NULL, &job->definition));
+    revoked_changes_notice_job(&session, &job->definition);
     RETURN_IF_ERROR(session_find_job(&session, name));
     if (session.view.row)
         return print_failure(

@@ -11,6 +11,7 @@
 #include "node/cli/client/attach_choices.h"
 #include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
@@ -260,6 +261,7 @@ static int plan_job(void *context, const struct job_view *view)
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
         RETURN_IF_ERROR(nodes_fit_pin(&plan->session, base, &job->definition));
+        revoked_changes_notice_job(&plan->session, &job->definition);
         is_same = may_stay && (job_change_is_signed(definition, base, view->signed_.body) ||
                                job_yaml_is_same(definition, base));
     }
@@ -680,8 +682,7 @@ int apply_run(const struct command_line *line, const struct apply_revert *revert
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
     for (struct job_schema_job *job = plan.set.jobs; job < plan.set.jobs + plan.set.job_count; job++)
         if (sign_fill_user(&plan.session.signer, &job->definition) != COMMAND_DONE ||
-            (job->attach_prefix &&
-             attach_choices_check_file(&plan.session.signer, &job->definition, NULL, job->signed_by)))
+            (job->attach_prefix && attach_choices_check_file(&plan.session.signer, &job->definition, NULL)))
             return COMMAND_FAILED; // like any other error in a file
     RETURN_IF_ERROR(join_key_choose(plan.set.jobs, plan.set.job_count, &plan.session, &plan.set.arena));
     RETURN_IF_ERROR(upstream_warnings_print(plan.set.jobs, plan.set.job_count, &plan.session));

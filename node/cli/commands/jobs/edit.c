@@ -13,6 +13,7 @@
 #include "node/cli/client/attach_choices.h"
 #include "node/cli/client/exported_jobs.h"
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
@@ -173,6 +174,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     struct signer *signer = &editing->session->signer;
     RETURN_IF_ERROR(sign_fit_definition(signer, definition, &editing->set.arena));
     RETURN_IF_ERROR(nodes_fit_pin(editing->session, &editing->view->signed_.definition, definition));
+    revoked_changes_notice_job(editing->session, definition);
     if (is_unchanged(editing, definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(chain_edits_check(editing->session, editing->view, definition));
@@ -236,11 +238,9 @@ static int apply_edits(struct editing *editing)
         status = join_key_choose(job, 1, editing->session, &editing->set.arena);
     if (status == COMMAND_DONE)
         status = upstream_warnings_print(job, 1, editing->session);
-    const struct signer *signer = &editing->session->signer;
     if (status == COMMAND_DONE && job->attach_prefix)
-        status = attach_choices_check_file(
-            signer, &job->definition, editing->base.definition,
-            gate_is_adopted(signer, &(struct gate_origin){.key = editing->view->signed_.signer_id}));
+        status =
+            attach_choices_check_file(&editing->session->signer, &job->definition, editing->base.definition);
     if (status == COMMAND_DONE)
         status = upload_files(editing, job);
     if (status != COMMAND_DONE) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "crdt/scope_match.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
@@ -65,6 +66,7 @@ int transient_run_fit(struct session *session, struct definition *definition, st
     RETURN_IF_ERROR(sign_fit_definition(&session->signer, definition, arena));
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
     RETURN_IF_ERROR(nodes_fit_pin(session, NULL, definition));
+    RETURN_IF_ERROR(revoked_changes_check_work(session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(session, definition));
     RETURN_IF_ERROR(node_selection_check(session, definition, &nodes));
     return demand_check_among(session, definition, &nodes);

@@ -100,6 +100,8 @@ static void doubt_revoked(const struct secret_command *command, const struct sec
     revoked_changes_find(&command->session, item->node, &changes);
     if (changes.has_taken_name || !secret_selects(&secret->selection, &changes.without))
         item->doubt = "a revoked key gave it its name, labels or role";
+    else if (changes.has_expired_signer)
+        item->doubt = REVOKED_CHANGES_EXPIRED_TEXT;
     else if (changes.is_invited)
         item->doubt = "a revoked key invited it";
     else
