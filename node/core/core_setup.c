@@ -60,7 +60,7 @@ static void connect(struct core *core)
     core->schedule.permits = &core->groups.permits;
     voter_init(&core->voter, &core->net, &core->jobs);
     core->schedule.voter = &core->voter;
-    core->ledger.audit.net = core->ledger.handover.net = &core->net;
+    core->ledger.audit.net = &core->net;
     content_init(&core->ledger.contents, &core->net, &core->jobs);
     triggers_init(&core->schedule);
     reconciler_init(&core->ingest);
@@ -109,7 +109,6 @@ void core_free(struct core *core)
     content_clients_deinit(&core->ledger.contents);
     keeper_deinit(&core->ledger.contents);
     audit_log_deinit(&core->ledger.audit);
-    audit_handover_deinit(&core->ledger.handover);
     swarm_deinit(&core->ledger.contents);
     content_deinit(&core->ledger.contents);
     provisional_deinit(&core->ledger.provisional);

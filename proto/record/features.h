@@ -42,7 +42,6 @@ struct definition;
 #define FEATURES_ROUNDS      "rounds"      // since 1.2: struct ledger_round
 #define FEATURES_PARAMETERS  "parameters"  // since 1.2: parameters.h
 #define FEATURES_PROBES      FEATURES_ROLLOUTS // MESSAGE_DISPATCH_PROBE; the same release needs no further tag
-#define FEATURES_HANDOVER    FEATURES_ROLLOUTS // MESSAGE_AUDIT from a worker; likewise
 #define FEATURES_EACH        "each"            // since 1.2: struct definition_each
 
 enum {

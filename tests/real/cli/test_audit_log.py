@@ -19,37 +19,16 @@ def changes(node, *options):
 
 
 class History(fleet_case.FleetCase):
-    def test_what_ran_on_a_worker_is_listed_whatever_became_of_the_record(self):
+    def test_a_worker_takes_its_commands_only_from_a_peer(self):
         one = self.fleet.first_node()
-        bob = "--operator", one.operator("bob", "--namespace", "main", *fleet.USER)
-        eve = "--operator", one.operator("eve", "--namespace", "main", *fleet.USER)
         worker = self.fleet.join("w", one, "--worker")
         one.add("job", "--node", "w", "--", "true")
         one.run("run", "job", "--wait")
         one.stop()
-        for command in ": superseded", ": last":
-            worker.run(*bob, "set", "job", "--shell", command, status=None)
-        worker.run(*eve, "exec", *fleet.USER, "--node", "w", "--shell", ": void", status=None)
-        worker.stop()
-        one.start()
-        one.run("key", "revoke", "eve", status=None)
-        worker.start()
-        fleet.wait_until(lambda: all(word in one.run("history", "--diff").stdout for word in ("superseded", ": last", ": void")), 120, "all is listed")
-        fleet.wait_until(lambda: store_files.query(worker, "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM meta WHERE key LIKE 'handover/%')"), 60, "the copies go")
-
-    def test_a_cut_off_worker_refuses_what_it_cannot_hand_over(self):
-        one = self.fleet.first_node()
-        bob = "--operator", one.operator("bob", "--namespace", "main", *fleet.USER)
-        worker = self.fleet.join("w", one, "--worker")
-        one.add("job", "--node", "w", "--", "true")
-        one.run("run", "job", "--wait")
-        one.stop()
-        answers = (worker.run(*bob, "set", "job", "--shell", f": {number} " + "x" * 30000, status=None) for number in range(100))
-        self.assertTrue(any("no peer has logged" in " ".join(answer.stderr.split()) for answer in answers))
-        worker.run("set", "job", "--shell", ": other key", status=None)
-        self.assertIn("other key", worker.run("export").stdout)
-        one.start()
-        fleet.wait_until(lambda: not worker.run(*bob, "set", "job", "--shell", ": again", status=None).returncode, 120, "it accepts work again")
+        for command in ("set", "job", "--", "id"), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--env", "A=b"):
+            self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
+        worker.run("run", "job", status=None)
+        fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")
 
     def test_conditions_and_streams_are_named(self):
         one = self.fleet.first_node()
@@ -208,14 +187,11 @@ class History(fleet_case.FleetCase):
         self.assertIn("key ann has used up", one.run("status", status=None).stdout)
 
         fleet.wait_until(lambda: f": {accepted - 1} " in worker.run("export", status=None).stdout, 60, "the worker has the job")
-        worker.run(*ann, "set", "job", "--env", "A=first", "--", "echo")
-        worker.run(*ann, "run", "job", "--env", "B=second", "--", "third")
-        fleet.wait_until(lambda: all(word in worker.log_text() for word in ("A=first", "B=second", "third")), 30, "all is logged")
-        worker.run(*ann, "set", "job", "--shell", ": smuggled")
         worker.run(*ann, "pause", "job")
+        worker.run(*ann, "set", "job", "--node", one.name, "--env", "A=first", "--shell", ": smuggled")
         fleet.wait_until(lambda: changes(one, "job")[0]["action"] == "pause", 60, "the pause has arrived")
         self.assertNotIn("smuggled", one.run("export").stdout)
-        self.assertIn("smuggled", worker.log_text())
+        fleet.wait_until(lambda: "smuggled with A=first" in worker.log_text(), 30, "the worker has logged it")
         one.add("other", "--operator", one.operator("bob"), "--", "true")
         self.assertEqual(one.ask(*ann, "key", "revoke", "bob", "--adopt", status=fleet.FAILED)["not_adopted"], ["other"])
         self.assertIn("revoked", one.ask("show", "other")["problem"])

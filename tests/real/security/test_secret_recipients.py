@@ -154,7 +154,7 @@ class RevokedKey(fleet_case.FleetCase):
         self.hub.run("--operator", self.anna, "label", "kiosk", "role=db")
         self.hub.run("label", "hub", "role=db")
         self.hub.run("key", "grant", "anna", "--expires", "in 2s")
-        fleet.wait_until(lambda: "expired" in self.hub.run("key", "list").stdout, 60, "the key expires")
+        fleet.wait_until(lambda: "ended" in self.hub.run("key", "list").stdout, 60, "the key expires")
         nodes, notices = self.set_secret("PW", "--where", "role=db")
         self.assertEqual(nodes, ["hub"])
         self.assertIn("revoke or renew", notices)

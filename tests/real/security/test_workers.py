@@ -140,7 +140,7 @@ class Workers(fleet_case.FleetCase):
         self.assertIn("ask a peer", w1.run("logs", "build", status=None).stderr)
         self.assertNotIn("w2", w1.run("members").stdout)
         self.assertNotIn("missing", w1.run("graph").stdout)
-        self.assertNotIn("no such job", w1.run("set", "deploy", "--timeout", "1m").stderr)
+        self.assertNotIn("no such job", w1.run("set", "deploy", "--timeout", "1m", status=fleet.FAILED).stderr)
         self.assertNotIn("no job listens", w1.run("emit", "go").stderr)
 
         self.assertIn("workers get only their own jobs", " ".join(peer.run("doctor", status=None).stdout.split()))

@@ -64,7 +64,6 @@ static void connect(struct support_core *core)
     core->jobs = (struct jobs){.self = self, .fleet = &core->fleet};
     core->ledger =
         (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};
-    core->ledger.handover.net = &core->net;
     content_init(&core->ledger.contents, &core->net, &core->jobs);
     core->answers.self = self;
     core->answers.net = &core->net;
@@ -183,7 +182,6 @@ void support_core_deinit(struct support_core *core)
     sync_deinit(&core->net.sync);
     views_deinit(&core->net.views);
     content_deinit(&core->ledger.contents);
-    audit_handover_deinit(&core->ledger.handover);
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
     inquiries_deinit(&core->self.inquiries);

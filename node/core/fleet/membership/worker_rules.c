@@ -41,7 +41,7 @@ static const struct row RULES[WORKER_SIGNED_RECORD + 1][ENVELOPE_EVENT + 1] = {
     MESSAGE(MESSAGE_CATCH_UP, OWN, REFUSED),
     MESSAGE(MESSAGE_INBOX, OWN, OWN),
     MESSAGE(MESSAGE_AUDIT_WANT, REFUSED, REFUSED),
-    MESSAGE(MESSAGE_AUDIT, ALLOWED, OWN), // its clients' changes, and a receipt (audit_handover.h)
+    MESSAGE(MESSAGE_AUDIT, REFUSED, REFUSED),
     // Content. A worker gets that of the jobs that run on it. A chunk counts only if it was asked for.
     MESSAGE(MESSAGE_CHUNK_WANT, OWN, OWN),
     MESSAGE(MESSAGE_CHUNK, ALLOWED, OWN),

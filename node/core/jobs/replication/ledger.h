@@ -16,7 +16,6 @@
 
 #include "node/core/jobs/content/content.h"
 #include "node/core/jobs/replication/anti_entropy.h"
-#include "node/core/jobs/replication/audit_handover.h"
 #include "node/core/jobs/replication/audit_log.h"
 #include "node/core/jobs/replication/catch_up_turns.h"
 #include "node/core/jobs/replication/ledger_writer.h"
@@ -36,7 +35,6 @@ struct ledger {
     struct provisional provisional;
     struct retention retention;
     struct audit_log audit;
-    struct audit_handover handover;
     struct contents contents;
 };
 

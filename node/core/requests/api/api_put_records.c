@@ -18,13 +18,13 @@
 #include "node/core/jobs/deliveries/inbox_arrivals.h"
 #include "node/core/jobs/deliveries/inbox_sync.h"
 #include "node/core/jobs/job/jobs.h"
-#include "node/core/jobs/replication/ledger.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/query_window.h"
 #include "node/core/requests/reconcile/reconciler.h"
 #include "node/core/scheduling/triggers/event_trigger.h"
 #include "node/ledger/definition_validator.h"
 #include "proto/record/change_records.h"
+#include "proto/record/parameters.h"
 #include "proto/record/signed_envelope.h"
 #include "proto/record/transient_job.h"
 
@@ -98,6 +98,28 @@ static bool needs_whole_table(const struct api *api, struct bytes record)
            (!row || !row->active || row->is_withdrawn);
 }
 
+// Returns true if the record brings a command that may run on this node. A worker would start it at once, and
+// no peer might ever log it: by the time it is uploaded, it can be superseded, void or beyond its key's
+// share.
+static bool brings_own_command(const struct api *api, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct directory_node *own = directory_find(&api->self->directory, &api->self->id);
+    struct envelope envelope;
+    struct definition definition;
+    struct run_request request;
+    struct parameter_set set;
+    if (!own || envelope_parse(record, &envelope))
+        return false;
+    if (envelope.kind == ENVELOPE_DEFINITION)
+        return !definition_decode(envelope.body, &arena, &definition) &&
+               directory_node_is_selected(own, &definition);
+    if (envelope.kind != ENVELOPE_RUN_REQUEST || run_request_decode(envelope.body, &arena, &request))
+        return false;
+    return run_request_override_size(&request) ||
+           (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
+}
+
 // Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
 // that would start runs are refused, because those runs could not be recorded.
 static const char *refuse_record(const struct api *api, struct bytes record, bool is_urgent)
@@ -106,9 +128,9 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
         return "this node is leaving the fleet and accepts no changes; use another node";
     if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
         return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
-    if (audit_handover_is_full(&api->ingest->ledger->handover, record))
-        return "this worker holds too many of the key's changes that no peer has logged yet; repeat this "
-               "once it reaches a peer of version 1.2, or on a peer";
+    if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
+        return "a worker keeps no history of changes, so it takes its commands, arguments and variables only "
+               "from a peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
@@ -203,8 +225,6 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
         result.text = refuse_ineffective(api, record, text);
     int outcome = result.text ? INGEST_REFUSED : ingest_at_pace(api, record, &result);
     if (outcome == 0) {
-        const uint64_t ticket = audit_handover_add(&api->ingest->ledger->handover, record);
-        result.ticket = MAX_OF(result.ticket, ticket);
         fleet_spread(api->fleet, &result.id, record, NULL);
         api_watch_record(api, record);
     }

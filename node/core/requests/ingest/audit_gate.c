@@ -163,7 +163,7 @@ static void describe_job(const struct definition *job, bool is_whole, struct buf
     }
 }
 
-// A worker keeps no history, and may never reach a peer again. So its log gets the whole command.
+// A worker keeps no history, and its peers may refuse what it has run. So its log gets the whole command.
 static void describe_command(const struct self *self, const struct envelope *envelope, struct buffer *out)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};

@@ -202,9 +202,7 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
     case MESSAGE_AUDIT_WANT:
         return audit_log_on_want(&core->ledger.audit, from, body);
     case MESSAGE_AUDIT:
-        return fleet_is_worker(&core->fleet, from) || fleet_is_worker(&core->fleet, &core->self.id)
-                   ? audit_handover_on_message(&core->ledger.handover, from, body)
-                   : audit_log_on_entries(&core->ledger.audit, from, body);
+        return audit_log_on_entries(&core->ledger.audit, from, body);
     case MESSAGE_CHUNK_MAP:
         return swarm_on_map(&core->ledger.contents, from, body);
     case MESSAGE_ECHO:

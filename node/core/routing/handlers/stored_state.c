@@ -73,8 +73,6 @@ static void load_meta(struct core *core, const char *key, struct bytes value)
         withdrawals_load(&core->ingest, value);
     else if (strcmp(key, AUDIT_META) == 0)
         core->ledger.audit.is_kept = true;
-    else if (strncmp(key, AUDIT_HANDOVER_META_PREFIX, strlen(AUDIT_HANDOVER_META_PREFIX)) == 0)
-        audit_handover_load(&core->ledger.handover, value);
     else if (strncmp(key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
         ensured_load(&core->sources, key, value);
     else if (strncmp(key, ROLLOUT_META_PREFIX, strlen(ROLLOUT_META_PREFIX)) == 0)
