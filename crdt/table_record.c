@@ -229,24 +229,29 @@ bool table_record_is_crafted(uint64_t incarnation, int64_t wall_ms)
     return incarnation > stamp_of_wall_ms(wall_ms);
 }
 
-uint32_t table_record_weigh(const struct table_record_fields *fields)
+uint32_t table_record_weigh_trigger(const struct definition *definition,
+                                    const struct definition_trigger *trigger)
 {
     enum { PATTERN_WEIGHT = 32 };  // about the root of the default share, as n such jobs can have n * n links
     enum { CHANNEL_WEIGHT = 200 }; // an alert channel reviews every unhealthy job once a second
+    uint32_t weight = trigger->kind == DEFINITION_ALERT ? CHANNEL_WEIGHT : !trigger->job_count;
+    // Each computation of a worker's view compares such a pattern with all stored events.
+    if (trigger->kind == DEFINITION_EVENT && definition_allows_workers(definition) &&
+        strpbrk(trigger->name, "*?"))
+        weight += PATTERN_WEIGHT - 1;
+    for (size_t k = 0; k < trigger->job_count; k++)
+        weight += strpbrk(trigger->jobs[k], "*?") ? PATTERN_WEIGHT : 1;
+    return weight;
+}
+
+uint32_t table_record_weigh(const struct table_record_fields *fields)
+{
     const struct definition *definition = &fields->body.definition;
     uint32_t weight = 0;
     if (fields->kind != TABLE_RECORD_DEFINITION)
         return 0;
-    for (size_t i = 0; i < definition->trigger_count; i++) {
-        const struct definition_trigger *trigger = &definition->triggers[i];
-        weight += trigger->kind == DEFINITION_ALERT ? CHANNEL_WEIGHT : !trigger->job_count;
-        // Each computation of a worker's view compares such a pattern with all stored events.
-        if (trigger->kind == DEFINITION_EVENT && definition_allows_workers(definition) &&
-            strpbrk(trigger->name, "*?"))
-            weight += PATTERN_WEIGHT - 1;
-        for (size_t k = 0; k < trigger->job_count; k++)
-            weight += strpbrk(trigger->jobs[k], "*?") ? PATTERN_WEIGHT : 1;
-    }
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        weight += table_record_weigh_trigger(definition, &definition->triggers[i]);
     return weight ? weight : !transient_is_job(definition->name);
 }
 

@@ -100,6 +100,8 @@ enum permission table_record_authorize(const struct authority_log *log, const st
 bool table_record_is_crafted(uint64_t incarnation, int64_t wall_ms);
 // Returns how many triggers the record counts as (table_shares.h); 0 unless it is a definition.
 uint32_t table_record_weigh(const struct table_record_fields *fields);
+uint32_t table_record_weigh_trigger(const struct definition *definition,
+                                    const struct definition_trigger *trigger); // its part
 
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
                                       struct bytes envelope);

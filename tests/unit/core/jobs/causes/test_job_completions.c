@@ -246,12 +246,47 @@ static void downstream_replicas_get_the_result(void **state)
     assert_int_equal(support_core_count_sent(core, &later, MESSAGE_STORE), 1);
 }
 
+static void replaced_triggers_count_towards_a_share(void **state)
+{
+    (void)state;
+    static const char *const after = "main/up";
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
+    struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX];
+    struct definition definition = support_definition("down");
+    for (size_t i = 0; i < COUNT_OF(triggers); i++)
+        triggers[i] = (struct definition_trigger){.kind = DEFINITION_AFTER, .jobs = &after, .job_count = 1};
+    definition.triggers = triggers;
+    definition.trigger_count = COUNT_OF(triggers);
+    const struct hash first = support_core_job(core, &definition)->spec.definition_id;
+    for (size_t i = 0; i < COUNT_OF(replaced); i++)
+        replaced[i] = (struct definition_replaced){first, core->self.wall_ms};
+    definition = support_definition("down");
+    definition.version = definition.schedule_version = 2;
+    definition.edited_from = first;
+    definition.replaced = replaced;
+    definition.replaced_count = COUNT_OF(replaced);
+    struct job *job = support_core_job(core, &definition);
+    struct scope scope = support_scope_all();
+    scope.slots = 1;
+    scope.triggers = 10;
+    CLEANUP(buffer_deinit) struct buffer grant = {0};
+    uint64_t needed;
+    support_trust_entry(&core->keys.trust, support_operator(SUPPORT_CAROL, &scope), &grant);
+    assert_int_equal(authority_log_add(&core->self.authority, buffer_view(&grant), &needed), 0);
+    const struct envelope_signer carol = support_signer(&core->self.fleet, SUPPORT_CAROL);
+    FORCE(job->spec.signer) = node_id_of(&carol.key);
+    FORCE(job->spec.had_dependencies) = core->sources.completions.is_stale = true;
+    completions_refresh(&core->sources);
+    assert_int_equal(core->sources.completions.replaced_count, 2 * scope.triggers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(only_results_with_dependents_are_kept_once),
         SUPPORT_CORE_TEST(failure_with_pending_retry_is_not_final),
         SUPPORT_CORE_TEST(hooks_do_not_trigger_hooks),
+        SUPPORT_CORE_TEST(replaced_triggers_count_towards_a_share),
         SUPPORT_CORE_TEST(only_results_that_a_join_needs_are_kept_past_a_day),
         SUPPORT_CORE_TEST(final_failure_is_kept_for_the_step_that_it_blocks),
         SUPPORT_CORE_TEST(results_behind_an_occurrence_are_sent_as_proof),
