@@ -95,94 +95,71 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
     return 0;
 }
 
-static struct { // real paths, or NULL
-    bool is_known;
-    char *own, *callers;
-} global;
-
-static char *resolve(int folder, const char *path)
-{
-    AUTO_FREE char *full = path[0] == '/' ? NULL : print_new("/proc/self/fd/%d/%s", folder, path);
-    return realpath(full ? full : path, NULL);
-}
-
-// Returns the real path of what `command` prints in its first line, or NULL. The caller frees it.
-static char *ask_path(int folder, const char *command)
+// Reads the user's own ignore file, after the shell has run `setup`. Only git knows all the places that can
+// set it, and some depend on the checkout. A checkout can come from a node, so git must use none of its
+// settings.
+static int read_users_file(struct ignore_rules *rules, int folder, const char *setup)
 {
     char path[PATH_MAX] = "";
-    FILE *output = popen(command, "re");
-    if (output) {
-        path[fgets(path, sizeof path, output) ? strcspn(path, "\n") : 0] = '\0';
-        pclose(output);
+    CLEANUP(file_close_fd) int inherited = dup(folder);
+    FILE *git = popen(
+        arena_text_format(
+            rules->arena,
+            "exec </dev/null 2>/dev/null; cd /; %s git --git-dir=/proc/self/fd/%d/.git config --global "
+            "--includes --path core.excludesFile || "
+            "git config --path core.excludesFile || echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
+            setup, inherited),
+        "re");
+    if (git) {
+        path[fgets(path, sizeof path, git) ? strcspn(path, "\n") : 0] = '\0';
+        pclose(git);
     }
-    return path[0] ? resolve(folder, path) : NULL;
+    AUTO_FREE char *real = realpath(path, NULL);
+    return real ? read_file(rules, IGNORE_GIT, folder, real) : 0;
 }
 
-// Reads the ignore files of the user and of the caller of sudo. Only git knows all the places that can set
-// them.
-static int read_global(struct ignore_rules *rules, int folder)
-{
-#define FIND_FILE                                                                                            \
-    "git -C / config --path core.excludesFile 2>/dev/null || echo "                                          \
-    "\"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\""
-    if (!global.is_known) {
-        global.own = ask_path(folder, FIND_FILE);
-        if (sudo_find_caller())
-            global.callers = ask_path(
-                folder, "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\"; " FIND_FILE);
-    }
-    global.is_known = true;
-    RETURN_IF_ERROR(global.own ? read_file(rules, IGNORE_GIT, folder, global.own) : 0);
-    return global.callers ? read_file(rules, IGNORE_GIT, folder, global.callers) : 0;
-}
-
-// Reads a file that the checkout has chosen, by its settings or a link. A checkout can come from a node. So
-// the file can only leave out more, and must not be private, or that node could test guesses at its lines.
-static int read_chosen(struct ignore_rules *rules, int folder, const char *real)
-{
-    struct stat status;
-    const bool only_excludes = rules->only_excludes;
-    if (!real || stat(real, &status) != 0 || (global.own && strcmp(real, global.own) == 0))
-        return 0;
-    if (!(status.st_mode & S_IROTH)) {
-        print_notice("warning: a git checkout takes ignore rules from %s, which do not apply because that "
-                     "file is private; use --exclude",
-                     real);
-        return 0;
-    }
-    rules->only_excludes = true;
-    const int outcome = read_file(rules, IGNORE_GIT, folder, real);
-    rules->only_excludes = only_excludes;
-    return outcome;
-}
-
-// In a submodule or worktree, .git is a file that names the folder. Worktrees share the rules of their
-// repository (gitrepository-layout(5)).
-static const char *repository_file(int folder, struct arena *arena)
+// Returns the folder with the checkout's settings. In a submodule or worktree, .git is a file that names the
+// folder. Worktrees share the rules of their repository (gitrepository-layout(5)).
+static const char *find_repository(int folder, struct arena *arena)
 {
     char text[PATH_MAX];
     text[strcspn(file_read_text(folder, ".git", O_NONBLOCK, text, sizeof text), "\r\n")] = '\0';
     const char *named = text_after(text, "gitdir: "), *git = named ? named : ".git";
     const bool is_worktree = file_exists(folder, arena_text_format(arena, "%s/commondir", git));
-    return arena_text_format(arena, "%s/%sinfo/exclude", git, is_worktree ? "../../" : "");
+    return arena_text_format(arena, "%s/%s", git, is_worktree ? "../../" : "");
+}
+
+// Returns true if the checkout names another file for its rules. Reading that would let a node test guesses
+// at any private file.
+static bool names_other_file(int folder, const char *repository, struct arena *arena)
+{
+    enum { CONFIG_SIZE_MAX = 64 * 1024 };
+    AUTO_FREE char *text = base_alloc(CONFIG_SIZE_MAX, 1);
+    struct stat status;
+    if (fstatat(folder, arena_text_format(arena, "%sinfo/exclude", repository), &status,
+                AT_SYMLINK_NOFOLLOW) == 0 &&
+        S_ISLNK(status.st_mode))
+        return true;
+    const char *config = arena_text_format(arena, "%sconfig", repository);
+    return strcasestr(file_read_text(folder, config, O_NONBLOCK | O_NOFOLLOW, text, CONFIG_SIZE_MAX),
+                      "\texcludesfile = ") != NULL;
 }
 
 static int read_checkout(struct ignore_rules *rules, int folder)
 {
-    struct stat status;
-    RETURN_IF_ERROR(read_global(rules, folder));
-    CLEANUP(file_close_fd) int inherited = dup(folder);
-    AUTO_FREE char *configured = ask_path(
-        folder,
-        arena_text_format(rules->arena,
-                          "timeout 5 git -C /proc/self/fd/%d config --path core.excludesFile 2>/dev/null",
-                          inherited));
-    RETURN_IF_ERROR(read_chosen(rules, folder, configured));
-    const char *excludes = repository_file(folder, rules->arena);
-    if (fstatat(folder, excludes, &status, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISLNK(status.st_mode))
-        return read_file(rules, IGNORE_GIT, folder, excludes);
-    AUTO_FREE char *linked = resolve(folder, excludes);
-    return read_chosen(rules, folder, linked);
+    const char *repository = find_repository(folder, rules->arena);
+    if (names_other_file(folder, repository, rules->arena)) {
+        print_notice("a git checkout has its own core.excludesFile, or a link as .git/info/exclude, and "
+                     "katydid follows neither; "
+                     "copy those rules into .git/info/exclude, or use --attach-ignored with --exclude");
+        return -ENOTSUP;
+    }
+    RETURN_IF_ERROR(read_users_file(rules, folder, ""));
+    if (sudo_find_caller())
+        RETURN_IF_ERROR(read_users_file(rules, folder,
+                                        "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\";"));
+    return read_file(rules, IGNORE_GIT, folder,
+                     arena_text_format(rules->arena, "%sinfo/exclude", repository));
 }
 
 int ignore_read(struct ignore_rules *rules, int folder)

@@ -1,6 +1,6 @@
 // ignore_rules.h - decides which entries of a folder are left out, by the rules of gitignore(5).
 //
-// Git's index is not read, and of its settings only core.excludesFile.
+// Git's index is not read, and of its settings only the user's core.excludesFile.
 #ifndef NODE_CLI_FILES_IGNORE_RULES_H
 #define NODE_CLI_FILES_IGNORE_RULES_H
 

@@ -77,11 +77,16 @@ class ProjectFolders(ProjectCase):
         self.assertEqual(self.sent("--attach w/."), {"c"})
         self.sh("echo c >~/own; git config --global core.excludesFile '~/own'")
         self.assertEqual(self.sent("--attach w/."), {"b"})
-        self.sh("touch w/d; printf 'b\\n!c' >more; git -C p config core.excludesFile $PWD/more; mv p/.git/info/exclude linked; ln -s $PWD/linked p/.git/info/exclude")
-        self.assertEqual(self.sent("--attach w/."), {"d"})
-        self.sh("chmod 600 more")  # a checkout from a node could test guesses at its lines
-        self.assertEqual(self.sent("--attach w/."), {"b", "d"})
-        self.assertIn("that file is private", " ".join(self.said.split()))
+        self.sh("""echo b >~/at-work; git config -f ~/work core.excludesFile '~/at-work'; git config --global "includeIf.gitdir:$PWD/p/.path" '~/work'""")
+        self.assertEqual(self.sent("--attach w/."), {"c"})
+
+    @needs.program("git")
+    def test_the_settings_of_a_checkout_choose_no_file(self):
+        self.sh("git init -q p; touch p/{a,b}; echo a >private; git config -f included core.excludesFile $PWD/private; git -C p config include.path $PWD/included")
+        self.assertEqual(self.sent("--attach p/."), {"a", "b"})
+        for change in "git -C p config core.excludesFile $PWD/private", "git -C p config --unset core.excludesFile; ln -sf $PWD/private p/.git/info/exclude":
+            self.assertIn("follows neither", " ".join(self.sh(f"{change}; katydid exec $U --attach p -- true", 1).split()))
+        self.sh("katydid exec $U --attach p --attach-ignored -- true")
 
     @needs.mounts
     @needs.program("git")
