@@ -163,6 +163,8 @@ static bool is_expected(const struct archive_target *target, uint8_t type)
     for (size_t i = 0; i <= target->unpacker->depth; i++)
         buffer_add_format(&path, "%s/", target->unpacker->levels[i].sent);
     buffer_add_u8(&path, 0);
+    if (expected_is_excluded(target->expected, (const char *)path.data, type == TYPE_FOLDER))
+        return false;
     return expected_match(target->expected, (const char *)path.data) >= (type == TYPE_FOLDER ? EXPECTED_PARENT
                                                                          : type == TYPE_LINK
                                                                              ? EXPECTED_FOUND

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/files/archive.h"
+#include "node/cli/files/ignore_rules.h"
 #include "node/runner/exec/environment.h"
 
 static const char ANY_DEPTH[] = "**"; // known by its address, because two variables also give two stars
@@ -108,4 +109,23 @@ enum expected_match expected_match(const struct expected_files *expected, const 
         best = MAX_OF(best, match);
     }
     return best;
+}
+
+bool expected_is_excluded(const struct expected_files *expected, const char *path, bool is_folder)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct ignore_rules rules = {.arena = &arena};
+    if (!expected->excludes)
+        return false;
+    AUTO_FREE char *copy = base_copy_text(path);
+    char *rest = NULL;
+    const char *name = strtok_r(copy, "/", &rest);
+    ignore_add(&rules, IGNORE_OPTION, expected->excludes);
+    for (const char *next; (next = strtok_r(NULL, "/", &rest)); name = next) {
+        ignore_enter(&rules, name);
+        if (name == copy &&
+            expected_match(expected, name) == EXPECTED_NAMED) // patterns also start in a named folder
+            ignore_add(&rules, IGNORE_OPTION, expected->excludes);
+    }
+    return name && ignore_match(&rules, name, is_folder) != IGNORE_ORIGIN_COUNT;
 }

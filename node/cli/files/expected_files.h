@@ -9,6 +9,7 @@
 
 struct expected_files {                      // zeroed, it expects nothing
     const struct expected_reading *readings; // a list in the arena
+    const char *excludes;                    // borrowed; the patterns of --exclude, one in each line, or NULL
 };
 
 enum expected_match { // each allows more than the one before
@@ -23,5 +24,7 @@ bool expected_has_variable(const char *pattern);
 void expected_add(struct expected_files *expected, const char *pattern, struct arena *arena);
 // `path` is relative to the archive's root.
 enum expected_match expected_match(const struct expected_files *expected, const char *path);
+// Returns true if an honest node leaves out the last component of `path`, because of the excludes.
+bool expected_is_excluded(const struct expected_files *expected, const char *path, bool is_folder);
 
 #endif

@@ -198,6 +198,22 @@ static void nothing_leaves_the_folder(void **state)
     assert_string_equal(UNPACK(ARCHIVE_REPLACE), "d: a file or link has the name of this folder");
 }
 
+static void a_node_cannot_send_what_is_excluded(void **state)
+{
+    (void)state;
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    static const char *const EXCLUDES[] = {"f", "/f", "d/f", "e/", "*\n!d\n!/f"};
+    struct expected_files expected = {0};
+    expected_add(&expected, "in/./d", &arena);
+    for (size_t i = 0; i < COUNT_OF(EXCLUDES); i++) {
+        expected.excludes = EXCLUDES[i];
+        assert_string_equal(PACK(PATHS("in/./d"), .is_globs = true, .excludes = EXCLUDES[i]), "");
+        assert_string_equal(UNPACK(ARCHIVE_REPLACE, .expected = &expected), "");
+        assert_string_equal(PACK(PATHS("in/./d"), .is_globs = true), "");
+        assert_non_null(strstr(UNPACK(ARCHIVE_REPLACE, .expected = &expected), "was not requested"));
+    }
+}
+
 static void what_a_pattern_collects_is_expected(void **state)
 {
     static const char *const PATTERNS[] = {"in",         "in/.",       "./in/d/",    "in/*/f",
@@ -373,6 +389,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bad_sources_are_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_leaves_the_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_a_pattern_collects_is_expected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_cannot_send_what_is_excluded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_else_is_downloaded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_link_leads_only_to_what_came_with_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_listed_behind_a_refused_link, set_up, tear_down),
