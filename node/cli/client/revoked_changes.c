@@ -155,10 +155,11 @@ bool revoked_changes_affect_selection(const struct revoked_changes *changes,
 }
 
 // Returns true if `definition`, which selects the node, should not rely on it.
-static bool is_doubted_for(const struct revoked_changes *changes, const struct definition *definition)
+static bool is_doubted_for(const struct session *session, const struct revoked_changes *changes,
+                           const struct definition *definition)
 {
     const bool sends_data = definition->files.source_count || definition->standard_input ||
-                            definition->binary_input.size || definition->environment_count;
+                            definition->binary_input.size || command_line_has(session->signer.line, "env");
     for (size_t i = 0; changes->has_lost_label && i < definition->selector_count; i++)
         if (strstr(definition->selectors[i], "!="))
             return true;
@@ -176,7 +177,7 @@ static bool notice_selected(struct session *session, const struct definition *de
         if (node->is_revoked || !directory_node_is_selected(node, definition))
             continue;
         revoked_changes_find(session, node, &changes);
-        if (!is_doubted_for(&changes, definition))
+        if (!is_doubted_for(session, &changes, definition))
             continue;
         if (changes.has_expired_signer)
             print_notice("warning: %s is selected, and " REVOKED_CHANGES_EXPIRED_TEXT, node->name);

@@ -145,6 +145,7 @@ class RevokedKey(fleet_case.FleetCase):
         self.assertIn("secret PW is unchanged", self.set_secret("PW")[1])  # it may have been chosen during the theft
         self.assertEqual(self.set_secret("NEW", "--all")[0], ["hub"])
         self.assertIn("a revoked key gave", " ".join(self.hub.run("cp", __file__, "d*:" + self.fleet.path("copy"), *fleet.USER, status=1).stderr.split()))
+        self.hub.run("submit", *fleet.USER, "--", "true")  # which sends nothing private
         self.assertIn("db is selected", self.hub.run("exec", "--node", "db", "--attach", __file__, *fleet.USER, "--", "true", status=1).stderr)
         self.hub.run("role", "*", "peer")
         self.hub.run("secret", "set", "PW", stdin="next")

@@ -64,8 +64,11 @@ class Workers(fleet_case.FleetCase):
         for name, terms in tokens.items():
             self.fleet.join(name, peer, "--worker", *terms, start=False)
             peer.run("expel", name)
+        self.fleet.join("demoted", peer, *tokens["kiosk1"], start=False)
+        peer.run("role", "demoted", "worker")
+        peer.run("expel", "demoted")
         image = peer.run("invite", "--worker", *tokens["kiosk1"]).stdout
-        for name in "gw1", "gw2":
+        for name in "gw1", "gw2", "demoted":
             self.assertIn("another kind of token", self.fleet.node("thief").run("join", "-", "--name", name, stdin=image, status=fleet.FAILED).stderr)
         self.fleet.node("flashed").run("join", "-", "--name", "kiosk1", stdin=image)
 

@@ -139,7 +139,7 @@ enum name_use { // what a node's name means for a new node that asks for it
 static bool has_joined_alike(const struct directory_node *node, const struct invite *terms)
 {
     const struct invite *former = node->admission ? &node->admission->invite->body.invite : NULL;
-    return former && former->uses != 1 && node->is_worker == terms->is_worker &&
+    return former && former->uses != 1 && former->is_worker && node->is_worker &&
            labels_equal(&former->labels, &terms->labels);
 }
 
