@@ -140,8 +140,7 @@ void revoked_changes_find(const struct session *session, const struct directory_
 bool revoked_changes_exist(const struct authority_log *log)
 {
     for (size_t i = 0; i < log->operator_count; i++)
-        if (log->operators[i].is_revoked ||
-            permission_has_expired(log, &log->operators[i].id, clock_wall_ms()))
+        if (log->operators[i].is_revoked)
             return true;
     return false;
 }
@@ -163,7 +162,7 @@ static bool is_doubted_for(const struct session *session, const struct revoked_c
     for (size_t i = 0; changes->has_lost_label && i < definition->selector_count; i++)
         if (strstr(definition->selectors[i], "!="))
             return true;
-    if (sends_data && (changes->is_invited || changes->has_taken_name || changes->has_expired_signer))
+    if (sends_data && (changes->is_invited || changes->has_taken_name))
         return true;
     return (changes->has_taken_name && definition_chooses_nodes(definition)) ||
            !directory_node_is_selected(&changes->without, definition);
@@ -179,13 +178,10 @@ static bool notice_selected(struct session *session, const struct definition *de
         revoked_changes_find(session, node, &changes);
         if (!is_doubted_for(session, &changes, definition))
             continue;
-        if (changes.has_expired_signer)
-            print_notice("warning: %s is selected, and " REVOKED_CHANGES_EXPIRED_TEXT, node->name);
-        else
-            print_notice("warning: %s is selected, and a revoked key gave it its name, labels or role; check "
-                         "it in `katydid members`, "
-                         "then expel it, leave it out with --not-node, or accept it with `%s`",
-                         node->name, revoked_changes_remedy(node).text);
+        print_notice("warning: %s is selected, and a revoked key gave it its name, labels or role; check "
+                     "it in `katydid members`, "
+                     "then expel it, leave it out with --not-node, or accept it with `%s`",
+                     node->name, revoked_changes_remedy(node).text);
         return true;
     }
     return false;

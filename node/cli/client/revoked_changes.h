@@ -4,15 +4,12 @@
 // given a device a name, labels or a role that the user trusts. Each later record copies those, so only one
 // accepts them: `katydid role` with the node's present role, which changes nothing else.
 //
-// An expired key can backdate such records until it is revoked, so they cannot be accepted before that.
+// An expired key can backdate such records until it is revoked, so secrets ask about those too.
 #ifndef NODE_CLI_CLIENT_REVOKED_CHANGES_H
 #define NODE_CLI_CLIENT_REVOKED_CHANGES_H
 
 #include "node/cli/client/session.h"
 #include "node/cli/output/print.h"
-
-#define REVOKED_CHANGES_EXPIRED_TEXT                                                                         \
-    "a key that has expired has invited or changed it; revoke or renew that key"
 
 struct revoked_changes { // borrows from the node, and must not be copied
     struct directory_node
@@ -31,7 +28,7 @@ void revoked_changes_find(const struct session *session, const struct directory_
 // Returns true if some job could select the node only because of the changes.
 bool revoked_changes_affect_selection(const struct revoked_changes *changes,
                                       const struct directory_node *node);
-bool revoked_changes_exist(const struct authority_log *log); // false if no key is revoked or has expired
+bool revoked_changes_exist(const struct authority_log *log); // false if no key is revoked
 // Fails if one-off work would go to a node because of such changes, or would send files, input or variables
 // to a node that such a key has invited. Returns a command_status and prints errors to stderr.
 int revoked_changes_check_work(struct session *session, const struct definition *work) WARN_UNUSED;

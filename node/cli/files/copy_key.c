@@ -17,8 +17,6 @@ static int check_revoked_changes(const struct session *session, const struct dir
 {
     struct revoked_changes changes;
     revoked_changes_find(session, node, &changes);
-    if (changes.has_expired_signer)
-        return print_failure("cannot encrypt files for %s: " REVOKED_CHANGES_EXPIRED_TEXT, node->name);
     if (changes.has_taken_name || changes.is_invited)
         return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
                              "members`, then expel it, or accept it with `%s`",

@@ -101,7 +101,7 @@ static void doubt_revoked(const struct secret_command *command, const struct sec
     if (changes.has_taken_name || !secret_selects(&secret->selection, &changes.without))
         item->doubt = "a revoked key gave it its name, labels or role";
     else if (changes.has_expired_signer)
-        item->doubt = REVOKED_CHANGES_EXPIRED_TEXT;
+        item->doubt = "a key that has expired has invited or changed it; revoke or renew that key";
     else if (changes.is_invited)
         item->doubt = "a revoked key invited it";
     else
