@@ -1,8 +1,6 @@
 #include "node/core/jobs/causes/job_completions.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/permission_check.h"
-#include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
@@ -77,31 +75,20 @@ static struct completions_downstream make_downstream(struct job *job, const stru
     return downstream;
 }
 
-// The job table does not charge for these triggers, so a key with limits gets twice its share here.
 static void add_replaced(struct trigger_sources *sources, struct job *job, struct share_accounts *weights)
 {
     struct completions *store = &sources->completions;
-    const struct scope *scope = permission_find_scope(&sources->self->authority, &job->spec.signer);
-    const uint64_t limit =
-        scope && scope_trigger_limit(scope) ? 2ULL * scope_trigger_limit(scope) : UINT64_MAX;
     for (size_t i = 0; i < jobs_definition(sources->jobs, job)->replaced_count; i++) {
         CLEANUP(run_version_deinit) struct run_version version = {0};
-        if (!run_version_init_recent(&version, sources->jobs, job, i) ||
+        if (!run_version_init_charged(&version, sources->jobs, job, i, weights) ||
             version.definition->schedule_version == job->spec.schedule_version)
             continue;
-        for (size_t k = 0; k < version.definition->trigger_count; k++) {
-            const struct definition_trigger *trigger = &version.definition->triggers[k];
-            const struct trigger_id id = trigger_id_at(version.definition, k);
-            if (share_used(weights, &job->spec.signer).count >= limit)
-                return;
-            if (trigger->kind != DEFINITION_AFTER || jobs_find_trigger(job, id.schedule_version, id.number))
-                continue;
-            share_charge(
-                weights, &(struct share_owner){job->spec.signer, SHARE_RESTRICTED},
-                (struct share_amount){.count = table_record_weigh_trigger(version.definition, trigger)});
-            *APPEND(store->replaced, store->replaced_count, store->replaced_capacity) =
-                make_downstream(job, version.definition, k);
-        }
+        for (size_t k = 0; k < version.definition->trigger_count; k++)
+            if (version.definition->triggers[k].kind == DEFINITION_AFTER &&
+                !jobs_find_trigger(job, trigger_id_at(version.definition, k).schedule_version,
+                                   trigger_id_at(version.definition, k).number))
+                *APPEND(store->replaced, store->replaced_count, store->replaced_capacity) =
+                    make_downstream(job, version.definition, k);
     }
 }
 

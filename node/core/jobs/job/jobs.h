@@ -166,7 +166,7 @@ struct job_spec {
     bool has_alert_trigger;
     bool has_dependencies; // at least one trigger depends on other jobs (causes/job_completions.h)
     bool is_serial_chain;
-    bool had_dependencies; // a version that was recently replaced had such a trigger
+    bool had_dependencies; // a schedule that was recently replaced had such a trigger
     // A trigger fires on the results of any job, not of specific ones (causes/upstream_fan_in.h)
     bool is_hook;
     bool is_at_most_once;

@@ -5,6 +5,8 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/job_rollout.h"
@@ -442,6 +444,24 @@ bool run_version_init_recent(struct run_version *version, const struct jobs *job
         decode(version, jobs, job, &version->id))
         version->definition = &version->replaced;
     return version->definition != NULL;
+}
+
+bool run_version_init_charged(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                              size_t index, struct share_accounts *weights)
+{
+    enum { BYTES_PER_WEIGHT = 1024 };
+    const struct scope *scope = permission_find_scope(&jobs->self->authority, &job->spec.signer);
+    const uint64_t limit = scope ? 2ULL * scope_trigger_limit(scope) : 0;
+    if ((limit && share_used(weights, &job->spec.signer).count >= limit) ||
+        !run_version_init_recent(version, jobs, job, index))
+        return false;
+    const struct table_record *record =
+        table_find_record(&jobs->self->table, &(struct record_id){version->id});
+    struct share_amount weight = {.count = record ? table_record_bytes(record).size / BYTES_PER_WEIGHT : 0};
+    for (size_t i = 0; i < version->definition->trigger_count; i++)
+        weight.count += table_record_weigh_trigger(version->definition, &version->definition->triggers[i]);
+    share_charge(weights, &(struct share_owner){job->spec.signer, SHARE_RESTRICTED}, weight);
+    return true;
 }
 
 bool run_version_init_at(struct run_version *version, const struct jobs *jobs, const struct job *job,

@@ -19,6 +19,7 @@
 
 struct attempts_key;
 struct job;
+struct share_accounts;
 struct jobs;
 struct run_request;
 
@@ -69,6 +70,11 @@ enum definition_trigger_kind run_version_trigger_kind(const struct jobs *jobs, c
 // the edit is too long ago for runs with an unsigned cause. Call run_version_deinit() in either case.
 bool run_version_init_recent(struct run_version *version, const struct jobs *jobs, const struct job *job,
                              size_t index);
+// The same for a pass over all jobs, whose `weights` start zeroed. The job table charges nothing for a
+// replaced version, so this does: its triggers, and 1 for each KiB. Returns false once a key with limits has
+// had twice its share of triggers.
+bool run_version_init_charged(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                              size_t index, struct share_accounts *weights);
 // Finds the version that was current at wall time `at_ms`, or the oldest listed one. Returns false if its
 // record is unknown. Call run_version_deinit() in either case.
 bool run_version_init_at(struct run_version *version, const struct jobs *jobs, const struct job *job,

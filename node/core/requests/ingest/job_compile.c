@@ -235,6 +235,7 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     for (size_t i = 0; definition && !had_upstream && i < definition->replaced_count; i++) {
         CLEANUP(run_version_deinit) struct run_version version = {0};
         had_upstream = run_version_init_recent(&version, ingest->jobs, job, i) &&
+                       version.definition->schedule_version != definition->schedule_version &&
                        due_count_kind(version.definition, DEFINITION_AFTER);
     }
     ingest->sources->completions.is_stale |=
