@@ -25,7 +25,7 @@ class History(fleet_case.FleetCase):
         one.add("job", "--node", "w", "--", "true")
         one.run("run", "job", "--wait")
         one.stop()
-        for command in ("set", "job", "--", "id"), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--env", "A=b"):
+        for command in ("set", "job", "--", "id"), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--"), ("run", "job", "--env", "A=b"):
             self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
         worker.run("run", "job", status=None)
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")

@@ -116,7 +116,7 @@ static bool brings_own_command(const struct api *api, struct bytes record)
                directory_node_is_selected(own, &definition);
     if (envelope.kind != ENVELOPE_RUN_REQUEST || run_request_decode(envelope.body, &arena, &request))
         return false;
-    return run_request_override_size(&request) ||
+    return run_request_changes_command(&request) ||
            (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
 }
 

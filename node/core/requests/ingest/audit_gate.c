@@ -6,6 +6,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_parameters.h"
 #include "node/ledger/audit_entry.h"
+#include "proto/base/time_units.h"
 #include "proto/record/parameters.h"
 #include "proto/record/transient_job.h"
 
@@ -93,8 +94,10 @@ const char *audit_gate_find_evasion(const struct self *self, struct bytes record
     if (!share_key_is_restricted(&self->authority, &signer->id) || table_find_record(&self->table, &id))
         return NULL;
     // A backdated resume would expire before its pause is forgotten, and a forgotten pause could come back.
-    if (stamp_wall_ms(fields.stamp) < self->wall_ms - TABLE_OLD_MS)
-        return "the timestamp is more than 35 days behind this node's clock; check the clocks and repeat the "
+    // A worker is stricter, so that its peer does not refuse a moment later what has taken effect there.
+    const struct directory_node *own = directory_find(&self->directory, &self->id);
+    if (stamp_wall_ms(fields.stamp) < self->wall_ms - (own && own->is_worker ? HOUR_MS : TABLE_OLD_MS))
+        return "the timestamp is too far behind this node's clock; check the clocks and repeat the "
                "command";
     return is_at_limit(&self->table, &fields, &signer->id) ? table_outcome_text(TABLE_PAUSED_TOO_OFTEN)
                                                            : NULL;
