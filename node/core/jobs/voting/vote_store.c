@@ -239,13 +239,16 @@ static struct vote_store_job *find_most_idle_votes(struct vote_store *store)
 }
 
 // Returns the job with the most votes before its newest date, if any has such votes. The newest run
-// may have shards and retries to come, which a mark at its date would refuse.
+// may have shards and retries to come, which a mark at its date would refuse. While restricted keys hold most
+// votes, only theirs go.
 static struct vote_store_job *find_victim(struct vote_store *store)
 {
     struct vote_store_job *found = NULL;
-    size_t most = 0;
+    size_t most = 0, restricted_count = 0;
+    for (size_t i = 0; i < store->job_count; i++)
+        restricted_count += store->jobs[i].is_protected ? 0 : store->jobs[i].count;
     for (struct vote_store_job *job = store->jobs; job < store->jobs + store->job_count; job++) {
-        size_t past = job->count;
+        size_t past = job->is_protected && restricted_count > store->count / 2 ? 0 : job->count;
         while (past > most && job->items[past - 1].date_ms == job->items[job->count - 1].date_ms)
             past--;
         if (past > most) {

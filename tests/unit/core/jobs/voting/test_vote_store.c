@@ -109,10 +109,26 @@ static void a_flood_of_jobs_displaces_no_run_in_progress(void **state)
     assert_int_equal(store.jobs[1].mark_ms, 0);
 }
 
+static void a_flood_of_a_restricted_key_displaces_no_past_run_of_others(void **state)
+{
+    CLEANUP(vote_store_deinit) struct vote_store store = {.self = &core->self};
+    const struct hash id = id_of(0);
+    (void)state;
+    put_run(&store, 0, 1, true);
+    vote_store_put(
+        &store, vote_store_get(&store, &id),
+        &(struct vote_row){.value = {.run = id_of(1), .date_ms = core->self.wall_ms, .attempt = 1}});
+    for (unsigned i = 1; i <= VOTE_STORE_COUNT_MAX / 128; i++)
+        put_run(&store, i, 128, false);
+    assert_int_equal(vote_store_get(&store, &id)->count, 2);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {SUPPORT_CORE_TEST(old_marks_are_merged_and_still_copied),
-                                       SUPPORT_CORE_TEST(a_flood_of_jobs_displaces_no_run_in_progress),
-                                       SUPPORT_CORE_TEST(votes_stay_intact_when_shared_entries_are_reused)};
+    const struct CMUnitTest tests[] = {
+        SUPPORT_CORE_TEST(old_marks_are_merged_and_still_copied),
+        SUPPORT_CORE_TEST(a_flood_of_a_restricted_key_displaces_no_past_run_of_others),
+        SUPPORT_CORE_TEST(a_flood_of_jobs_displaces_no_run_in_progress),
+        SUPPORT_CORE_TEST(votes_stay_intact_when_shared_entries_are_reused)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
