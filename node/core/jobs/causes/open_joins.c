@@ -385,7 +385,9 @@ static void enforce_limits(const struct pass *pass)
     const struct self *self = pass->sources->self;
     const struct definition *definition = jobs_definition(pass->sources->jobs, pass->job);
     const uint64_t factor = backlog_is_responsible(pass->job) ? 1 : 2,
-                   size_max_bytes = factor * self->store_space.size_max_bytes / STORE_SHARE;
+                   divisor = stored_joins_divisor(pass->sources, pass->job),
+                   size_max_bytes = factor * self->store_space.size_max_bytes / STORE_SHARE / divisor,
+                   count_min = factor * ((JOINS_OPEN_MIN - 1) / divisor + 1);
     const uint64_t count_max = factor * MAX_OF(definition->keep_runs, (uint32_t)DEFINITION_KEEP_RUNS_DEFAULT),
                    keep_ms = MAX_OF(definition->keep_ms, (uint64_t)DEFINITION_KEEP_MS_DEFAULT);
     uint64_t size_bytes = 0;
@@ -395,8 +397,7 @@ static void enforce_limits(const struct pass *pass)
             continue;
         for (size_t k = 0; k < key->part_count; k++)
             size_bytes += MAX_OF((size_t)key->parts[k].saved_bytes, key->parts[k].proof.size);
-        if (count >= count_max ||
-            (count >= factor * JOINS_OPEN_MIN && size_max_bytes && size_bytes > size_max_bytes))
+        if (count >= count_max || (count >= count_min && size_max_bytes && size_bytes > size_max_bytes))
             give_up(pass, key, count);
         else if (MAX_OF(key->opened_ms, key->key.end_ms) <
                  clock_aging_ms(self) - (int64_t)(key->part_count ? factor * keep_ms : OLD_KEY_MS))

@@ -21,6 +21,14 @@ enum {
     TOMBSTONE_SHARE_BYTES = 8192,          // a job has at most one tombstone for this much of the database
 };
 
+uint64_t stored_joins_divisor(const struct trigger_sources *sources, const struct job *job)
+{
+    enum { FULL_COUNT = 8 };
+    return MAX_OF((share_used(&sources->completions.joins, &job->spec.signer).count + FULL_COUNT - 1) /
+                      FULL_COUNT,
+                  UINT64_C(1));
+}
+
 struct meta_name {
     char text[NAME_JOB_SIZE];
 };
@@ -185,14 +193,15 @@ void stored_joins_add_tombstone(struct trigger_sources *sources, const struct ev
         return;
     const struct node_id target = jobs_target(sources->jobs, job);
     const uint64_t share_count = self->store_space.size_max_bytes / TOMBSTONE_SHARE_BYTES;
+    const uint64_t count_max =
+        share_count && share_count < TOMBSTONE_COUNT_MAX ? share_count : TOMBSTONE_COUNT_MAX;
     const struct tombstone tombstone = {
         .job = job->name,
         .incarnation = (uint32_t)run->incarnation,
         .cause = run->cause,
         .key_ms = row_root(row).time_ms ? row_root(row).time_ms : row->is.result.ended_ms,
         .signer = row->signer,
-        .keep_count =
-            share_count && share_count < TOMBSTONE_COUNT_MAX ? (uint32_t)share_count : TOMBSTONE_COUNT_MAX};
+        .keep_count = (uint32_t)((count_max - 1) / stored_joins_divisor(sources, job) + 1)};
     if (!node_id_equal(&run->target, &target) || tombstone.key_ms > clock_horizon_ms(self))
         return;
     tombstone_encode(&tombstone, &value);

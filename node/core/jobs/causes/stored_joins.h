@@ -97,5 +97,8 @@ void stored_joins_add_tombstone(struct trigger_sources *sources, const struct ev
 void stored_joins_load(struct trigger_sources *sources, struct bytes value);
 void stored_joins_load_old(struct trigger_sources *sources,
                            struct bytes value); // takes STORED_JOINS_OLD_META
+// Returns the number, at least 1, that divides the disk space of each of the job's joins. Those of a
+// restricted key have together what 8 would.
+uint64_t stored_joins_divisor(const struct trigger_sources *sources, const struct job *job);
 
 #endif
