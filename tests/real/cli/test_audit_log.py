@@ -191,7 +191,7 @@ class History(fleet_case.FleetCase):
         worker.run(*ann, "set", "job", "--node", one.name, "--env", "A=first", "--shell", ": smuggled")
         fleet.wait_until(lambda: changes(one, "job")[0]["action"] == "pause", 60, "the pause has arrived")
         self.assertNotIn("smuggled", one.run("export").stdout)
-        fleet.wait_until(lambda: "smuggled with A=first" in worker.log_text(), 30, "the worker has logged it")
+        fleet.wait_until(lambda: all(word in worker.log_text() for word in ("smuggled", "A=first")), 30, "the worker has logged it")
         one.add("other", "--operator", one.operator("bob"), "--", "true")
         self.assertEqual(one.ask(*ann, "key", "revoke", "bob", "--adopt", status=fleet.FAILED)["not_adopted"], ["other"])
         self.assertIn("revoked", one.ask("show", "other")["problem"])

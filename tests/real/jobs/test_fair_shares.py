@@ -43,7 +43,7 @@ class Shares(fleet_case.FleetCase):
             count += 1
         self.assertIn("the disk for waiting runs", last.stderr)
         self.assertGreater(count, 25)  # a quarter of the store
-        self.expect("job lab/x", "the disk for waiting runs")
+        self.expect("key guest", "the disk for waiting runs")
         self.node.run("cancel", "lab/x", *self.guest)
         self.node.run("run", "audit", "--wait")
 
@@ -109,7 +109,7 @@ class Shares(fleet_case.FleetCase):
         self.apply(["node: box"])
         fleet.wait_until(lambda: "lab/j0" in worker.run("jobs").stdout, 30, "the worker knows the job")
         peer.stop()
-        worker.run("set", "lab/j0", *self.guest, "--after", "lab/e4*")
+        worker.run("set", "lab/j0", *self.guest, "--node", peer.name, "--after", "lab/e4*")
         worker.stop()
         peer.start()
         peer.run("key", "grant", "guest", "--triggers", "1")

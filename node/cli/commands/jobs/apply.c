@@ -295,7 +295,7 @@ static int plan_jobs(struct plan *plan)
     for (size_t i = 0; i < count; i++)
         has_pin |= plan->set.jobs[i].definition.node[0] != 0;
     // plan_job() needs the nodes, and cannot ask for them while the jobs arrive on the same connection.
-    if (has_pin)
+    if (has_pin || revoked_changes_exist(&plan->session.trust.log))
         RETURN_IF_ERROR(nodes_load(&plan->session));
     struct job_view_names names = {base_alloc(count, NAME_JOB_SIZE), count};
     for (size_t i = 0; i < count; i++) {
