@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "crdt/fair_share.h"
 #include "node/core/fleet/state/self.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/text.h"
@@ -218,14 +219,19 @@ static void forget_oldest(struct vote_store *store, struct vote_store_job *job)
     }
 }
 
+static bool may_lose_votes(const struct vote_store_job *job, const struct node_id *flooder)
+{
+    return node_id_is_zero(flooder) || node_id_equal(&job->restricted_signer, flooder);
+}
+
 // Returns the job whose votes have taken the most space for the longest time since its newest run. A
 // protected job comes after all others.
-static struct vote_store_job *find_most_idle_votes(struct vote_store *store)
+static struct vote_store_job *find_most_idle_votes(struct vote_store *store, const struct node_id *flooder)
 {
     struct vote_store_job *found = NULL;
     int64_t most = 0;
     for (struct vote_store_job *job = store->jobs; job < store->jobs + store->job_count; job++) {
-        if (!job->count)
+        if (!job->count || !may_lose_votes(job, flooder))
             continue;
         const int64_t idle_ms = store->self->wall_ms - job->items[job->count - 1].date_ms;
         const int64_t weight =
@@ -238,17 +244,31 @@ static struct vote_store_job *find_most_idle_votes(struct vote_store *store)
     return found;
 }
 
+// Returns the restricted key with the most votes if it holds over a quarter of all, or else zero.
+static struct node_id find_flooder(const struct vote_store *store)
+{
+    CLEANUP(share_deinit) struct share_accounts accounts = {0};
+    struct share_account most = {.used.count = store->count / 4};
+    for (const struct vote_store_job *job = store->jobs; job < store->jobs + store->job_count; job++)
+        if (!node_id_is_zero(&job->restricted_signer))
+            share_charge(&accounts, &(struct share_owner){job->restricted_signer, SHARE_RESTRICTED},
+                         (struct share_amount){.count = job->count});
+    for (size_t i = 0; i < accounts.count; i++)
+        if (accounts.items[i].used.count > most.used.count)
+            most = accounts.items[i];
+    return most.owner.id;
+}
+
 // Returns the job with the most votes before its newest date, if any has such votes. The newest run
-// may have shards and retries to come, which a mark at its date would refuse. While restricted keys hold most
-// votes, only theirs go.
+// may have shards and retries to come, which a mark at its date would refuse. A key that floods the store
+// loses its own votes.
 static struct vote_store_job *find_victim(struct vote_store *store)
 {
+    const struct node_id flooder = find_flooder(store);
     struct vote_store_job *found = NULL;
-    size_t most = 0, restricted_count = 0;
-    for (size_t i = 0; i < store->job_count; i++)
-        restricted_count += store->jobs[i].is_protected ? 0 : store->jobs[i].count;
+    size_t most = 0;
     for (struct vote_store_job *job = store->jobs; job < store->jobs + store->job_count; job++) {
-        size_t past = job->is_protected && restricted_count > store->count / 2 ? 0 : job->count;
+        size_t past = may_lose_votes(job, &flooder) ? job->count : 0;
         while (past > most && job->items[past - 1].date_ms == job->items[job->count - 1].date_ms)
             past--;
         if (past > most) {
@@ -256,7 +276,7 @@ static struct vote_store_job *find_victim(struct vote_store *store)
             found = job;
         }
     }
-    return found ? found : find_most_idle_votes(store);
+    return found ? found : find_most_idle_votes(store, &flooder);
 }
 
 static void forget(struct vote_store *store)

@@ -45,8 +45,9 @@ struct vote_store_job {
     size_t count, capacity;
     struct vote_store_shared *shared; // owned
     size_t shared_count, shared_capacity;
-    bool is_protected; // set by the voter: an unrestricted key had signed the job at its last vote. Not
-                       // stored.
+    bool is_protected; // an unrestricted key had signed the job at its last vote. The voter sets this and the
+                       // next; neither is stored.
+    struct node_id restricted_signer; // otherwise that key, or zero
 };
 
 struct vote_store {

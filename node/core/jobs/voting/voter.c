@@ -282,6 +282,7 @@ static struct vote_reply judge(struct voter *voter, const struct vote_request *r
         return (struct vote_reply){.answer = reserve(voter, &job, value) ? VOTE_WILLING : VOTE_ABSTAINED};
     const struct node_id *signer = &jobs_find(voter->jobs, request->ballot.job)->spec.signer;
     votes->is_protected = !share_key_is_restricted(&voter->self->authority, signer);
+    votes->restricted_signer = votes->is_protected ? (struct node_id){0} : *signer;
     cast(voter, votes, &request->ballot);
     return (struct vote_reply){.answer = VOTE_GRANTED,
                                .signature = ballot_sign(&request->ballot, &voter->self->signer).signature};

@@ -89,6 +89,7 @@ static void put_run(struct vote_store *store, unsigned number, unsigned count, b
     const struct hash id = id_of(number);
     struct vote_store_job *job = vote_store_get(store, &id);
     job->is_protected = is_protected;
+    job->restricted_signer.b[0] = is_protected ? 0 : number ? 1 : 2; // job 0 is another key's
     for (unsigned i = 0; i < count; i++)
         vote_store_put(
             store, job,
@@ -114,7 +115,7 @@ static void a_flood_of_a_restricted_key_displaces_no_past_run_of_others(void **s
     CLEANUP(vote_store_deinit) struct vote_store store = {.self = &core->self};
     const struct hash id = id_of(0);
     (void)state;
-    put_run(&store, 0, 1, true);
+    put_run(&store, 0, 1, false);
     vote_store_put(
         &store, vote_store_get(&store, &id),
         &(struct vote_row){.value = {.run = id_of(1), .date_ms = core->self.wall_ms, .attempt = 1}});
