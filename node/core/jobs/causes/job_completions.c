@@ -35,7 +35,6 @@ static void clear_downstreams(struct completions *store)
         buffer_deinit(&store->downstreams[i].patterns);
     for (size_t i = 0; i < store->replaced_count; i++)
         buffer_deinit(&store->replaced[i].patterns);
-    share_deinit(&store->joins);
     hash_index_deinit(&store->cycles);
     hash_index_deinit(&store->hooked);
     store->knows_hooked = false;
@@ -127,11 +126,6 @@ void completions_refresh(struct trigger_sources *sources)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
                 *APPEND(store->downstreams, store->downstream_count, store->downstream_capacity) =
                     make_downstream(job, definition, k);
-        for (size_t k = 0; definition && k < definition->trigger_count; k++)
-            if (definition->triggers[k].all &&
-                share_key_is_restricted(&sources->self->authority, &job->spec.signer))
-                share_charge(&store->joins, &(struct share_owner){job->spec.signer, SHARE_RESTRICTED},
-                             (struct share_amount){.count = 1});
         if (job->spec.had_dependencies)
             add_replaced(sources, job, &weights);
     }

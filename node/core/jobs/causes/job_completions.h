@@ -21,7 +21,6 @@
 #ifndef NODE_CORE_JOBS_CAUSES_JOB_COMPLETIONS_H
 #define NODE_CORE_JOBS_CAUSES_JOB_COMPLETIONS_H
 
-#include "crdt/fair_share.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash_index.h"
@@ -88,7 +87,6 @@ struct completions {
     struct completions_downstream *replaced;
     size_t replaced_count, replaced_capacity;
     struct name_index index, replaced_index; // positions in those two lists, by upstream job
-    struct share_accounts joins;             // counts those of each key with limits
     struct hash_index cycles;                // 1 + completions_is_in_cycle(), by job and origin
     struct hash_index hooked; // chain_graph_find_webhook() by the index of the job, if `knows_hooked`
     bool knows_hooked;

@@ -33,6 +33,7 @@ enum {
     SAVE_MS = 60 * 1000, // most keys are complete sooner, and a restart loads the recent results in any case
     QUERY_COUNT_MAX = BOUND(32, 2),
     STORE_SHARE = 16,        // a join may take this fraction of the database
+    KEY_SHARE_COUNT = 8,     // those of a restricted key may take this many such fractions
     OLD_KEY_MS = 600 * 1000, // time for the results of a key from version 1.0.0 to turn up
 };
 
@@ -336,7 +337,7 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
         if (key->state <= JOIN_WAITING &&
             (key->is_own || key->arrived_ms > sources->self->wall_ms - REVIEW_MS))
             end_key(&pass, key, outcome);
-    stored_joins_clear(sources, pass.join);
+    stored_joins_end(sources, pass.join);
 }
 
 static struct join_key *find_key(struct trigger_sources *sources, const struct job *job, uint16_t trigger,
@@ -384,13 +385,18 @@ static void enforce_limits(const struct pass *pass)
 {
     const struct self *self = pass->sources->self;
     const struct definition *definition = jobs_definition(pass->sources->jobs, pass->job);
+    const struct node_id *signer = &pass->job->spec.signer;
+    const struct share_amount used = share_used(&pass->sources->join_shares, signer);
     const uint64_t factor = backlog_is_responsible(pass->job) ? 1 : 2,
-                   divisor = stored_joins_divisor(pass->sources, pass->job),
-                   size_max_bytes = factor * self->store_space.size_max_bytes / STORE_SHARE / divisor,
+                   part_bytes = factor * self->store_space.size_max_bytes / STORE_SHARE;
+    const uint64_t divisor = part_bytes && used.bytes > KEY_SHARE_COUNT * part_bytes
+                                 ? (used.count - 1) / KEY_SHARE_COUNT + 1
+                                 : 1,
+                   size_max_bytes = part_bytes / divisor,
                    count_min = factor * ((JOINS_OPEN_MIN - 1) / divisor + 1);
     const uint64_t count_max = factor * MAX_OF(definition->keep_runs, (uint32_t)DEFINITION_KEEP_RUNS_DEFAULT),
                    keep_ms = MAX_OF(definition->keep_ms, (uint64_t)DEFINITION_KEEP_MS_DEFAULT);
-    uint64_t size_bytes = 0;
+    uint64_t size_bytes = 0, kept_bytes = 0;
     for (size_t i = pass->join->count, count = 0; i-- > 0;) {
         struct join_key *key = &pass->join->keys[i];
         if (!key->is_own || !joins_is_open(key, pass->of.trigger))
@@ -404,7 +410,10 @@ static void enforce_limits(const struct pass *pass)
             give_up(pass, key, 0);
         else
             count++;
+        kept_bytes = joins_is_open(key, pass->of.trigger) ? size_bytes : kept_bytes;
     }
+    stored_joins_charge(pass->sources, pass->join, signer,
+                        share_key_is_restricted(&self->authority, signer) ? kept_bytes : 0);
 }
 
 // Returns true if the key may have run although it has no tombstone: because that is gone too, or because the

@@ -21,14 +21,6 @@ enum {
     TOMBSTONE_SHARE_BYTES = 8192,          // a job has at most one tombstone for this much of the database
 };
 
-uint64_t stored_joins_divisor(const struct trigger_sources *sources, const struct job *job)
-{
-    enum { FULL_COUNT = 8 };
-    return MAX_OF((share_used(&sources->completions.joins, &job->spec.signer).count + FULL_COUNT - 1) /
-                      FULL_COUNT,
-                  UINT64_C(1));
-}
-
 struct meta_name {
     char text[NAME_JOB_SIZE];
 };
@@ -67,6 +59,7 @@ void stored_joins_deinit(struct trigger_sources *sources)
 {
     while (sources->joins)
         free_join(&sources->joins);
+    share_deinit(&sources->join_shares);
 }
 
 void stored_joins_remove(struct trigger_sources *sources, struct join *join, size_t at)
@@ -80,23 +73,31 @@ void stored_joins_remove(struct trigger_sources *sources, struct join *join, siz
     SORTED_REMOVE(join->keys, join->count, at);
 }
 
-void stored_joins_clear(struct trigger_sources *sources, struct join *join)
-{
-    while (join->count)
-        stored_joins_remove(sources, join, join->count - 1);
-    *join = (struct join){.id = join->id,
-                          .next = join->next,
-                          .keys = join->keys,
-                          .capacity = join->capacity,
-                          .expiry = join->expiry};
-}
-
 static struct join **find_link(struct trigger_sources *sources, uint64_t id)
 {
     struct join **link = &sources->joins;
     while (*link && (*link)->id != id)
         link = &(*link)->next;
     return link;
+}
+
+void stored_joins_charge(struct trigger_sources *sources, struct join *join, const struct node_id *key,
+                         uint64_t size_bytes)
+{
+    if (join->charge.used.bytes)
+        share_release(&sources->join_shares, &join->charge.owner.id, join->charge.used);
+    join->charge = (struct share_account){{*key, SHARE_RESTRICTED}, {1, size_bytes}};
+    if (size_bytes)
+        share_charge(&sources->join_shares, &join->charge.owner, join->charge.used);
+}
+
+void stored_joins_end(struct trigger_sources *sources, struct join *join)
+{
+    while (join->count)
+        stored_joins_remove(sources, join, join->count - 1);
+    stored_joins_charge(sources, join, &(struct node_id){0}, 0);
+    timer_stop(&sources->self->timers, &join->expiry);
+    free_join(find_link(sources, join->id));
 }
 
 static void expire(void *context, struct timeout *timer)
@@ -108,8 +109,7 @@ static void expire(void *context, struct timeout *timer)
         timer_start(&sources->self->timers, timer, sources->self->now_ms + LINGER_MS, expire, sources);
         return;
     }
-    stored_joins_clear(sources, join);
-    free_join(find_link(sources, join->id));
+    stored_joins_end(sources, join);
 }
 
 struct join *stored_joins_get(struct trigger_sources *sources, uint64_t id)
@@ -193,15 +193,14 @@ void stored_joins_add_tombstone(struct trigger_sources *sources, const struct ev
         return;
     const struct node_id target = jobs_target(sources->jobs, job);
     const uint64_t share_count = self->store_space.size_max_bytes / TOMBSTONE_SHARE_BYTES;
-    const uint64_t count_max =
-        share_count && share_count < TOMBSTONE_COUNT_MAX ? share_count : TOMBSTONE_COUNT_MAX;
     const struct tombstone tombstone = {
         .job = job->name,
         .incarnation = (uint32_t)run->incarnation,
         .cause = run->cause,
         .key_ms = row_root(row).time_ms ? row_root(row).time_ms : row->is.result.ended_ms,
         .signer = row->signer,
-        .keep_count = (uint32_t)((count_max - 1) / stored_joins_divisor(sources, job) + 1)};
+        .keep_count =
+            share_count && share_count < TOMBSTONE_COUNT_MAX ? (uint32_t)share_count : TOMBSTONE_COUNT_MAX};
     if (!node_id_equal(&run->target, &target) || tombstone.key_ms > clock_horizon_ms(self))
         return;
     tombstone_encode(&tombstone, &value);

@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_JOBS_CAUSES_STORED_JOINS_H
 #define NODE_CORE_JOBS_CAUSES_STORED_JOINS_H
 
+#include "crdt/fair_share.h"
 #include "node/core/fleet/state/disk_read.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
@@ -59,8 +60,9 @@ struct join {
     struct join *next;
     struct join_key *keys; // owned, oldest first
     size_t count, capacity;
-    struct timeout expiry; // ends a join that no job has any more
-    bool is_used;          // since `expiry` was started
+    struct timeout expiry;       // ends a join that no job has any more
+    bool is_used;                // since `expiry` was started
+    struct share_account charge; // its part of `join_shares`
     // The rest belongs to open_joins.c
     char job[NAME_JOB_SIZE];
     uint64_t schedule_version;
@@ -86,7 +88,10 @@ struct join_key *stored_joins_add(struct join *join, const struct join_key *fiel
 int64_t stored_joins_time_ms(const struct join_key *key);
 void stored_joins_save(struct trigger_sources *sources, const struct join *join, struct join_key *key);
 void stored_joins_remove(struct trigger_sources *sources, struct join *join, size_t at); // also from the disk
-void stored_joins_clear(struct trigger_sources *sources, struct join *join);             // removes all keys
+void stored_joins_end(struct trigger_sources *sources, struct join *join); // removes all keys, and frees it
+// Charges the results that the join holds to a restricted `key`, in place of the earlier ones.
+void stored_joins_charge(struct trigger_sources *sources, struct join *join, const struct node_id *key,
+                         uint64_t size_bytes);
 // Starts a query for the key's saved results, and for the records and the tombstone of its run.
 void stored_joins_read(struct trigger_sources *sources, const struct job *job, struct join *join,
                        struct join_key *key, struct disk_read read);
@@ -97,8 +102,5 @@ void stored_joins_add_tombstone(struct trigger_sources *sources, const struct ev
 void stored_joins_load(struct trigger_sources *sources, struct bytes value);
 void stored_joins_load_old(struct trigger_sources *sources,
                            struct bytes value); // takes STORED_JOINS_OLD_META
-// Returns the number, at least 1, that divides the disk space of each of the job's joins. Those of a
-// restricted key have together what 8 would.
-uint64_t stored_joins_divisor(const struct trigger_sources *sources, const struct job *job);
 
 #endif

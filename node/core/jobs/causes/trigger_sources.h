@@ -42,7 +42,8 @@ struct trigger_sources {
     struct buffer line_payload; // owned; the parts so far of the next line of a stream
     struct member_events member_events;
     struct completions completions;
-    struct join *joins; // owned list
+    struct join *joins;                // owned list
+    struct share_accounts join_shares; // the joins of restricted keys that hold results, and their size
     struct health health;
     struct ensured_versions ensured;
 };

@@ -1,6 +1,7 @@
 // test_job_completions.c - tests the set of upstream results that is kept for downstream jobs.
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
+#include "node/core/jobs/causes/open_joins.h"
 #include "node/core/jobs/causes/upstream_proof.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
@@ -281,12 +282,30 @@ static void replaced_triggers_count_towards_a_share(void **state)
                      2 * COUNT_OF(triggers)); // the second version passes 20
 }
 
+// A key could otherwise pile them up by editing its jobs.
+static void a_removed_join_is_freed_at_once(void **state)
+{
+    (void)state;
+    static const char *const upstreams[] = {"main/a", "main/b"};
+    const struct definition_trigger trigger = {
+        .kind = DEFINITION_AFTER, .jobs = upstreams, .job_count = 2, .all = true};
+    struct definition definition = support_definition("join");
+    definition.triggers = &trigger;
+    struct job *job = support_core_job(core, &definition);
+    assert_true(jobs_compile_join(&definition, &job->triggers[0], NULL, &(struct trigger_error){0}));
+    job->triggers[0].join->id = 1; // that of an earlier version
+    assert_non_null(joins_update(&core->sources, job, 0));
+    joins_end(&core->sources, job, 0, &(struct ledger_skip){.status = LEDGER_SKIPPED, .reason = ""});
+    assert_null(core->sources.joins);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(only_results_with_dependents_are_kept_once),
         SUPPORT_CORE_TEST(failure_with_pending_retry_is_not_final),
         SUPPORT_CORE_TEST(hooks_do_not_trigger_hooks),
+        SUPPORT_CORE_TEST(a_removed_join_is_freed_at_once),
         SUPPORT_CORE_TEST(replaced_triggers_count_towards_a_share),
         SUPPORT_CORE_TEST(only_results_that_a_join_needs_are_kept_past_a_day),
         SUPPORT_CORE_TEST(final_failure_is_kept_for_the_step_that_it_blocks),
