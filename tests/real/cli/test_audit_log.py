@@ -29,6 +29,11 @@ class History(fleet_case.FleetCase):
             self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
         worker.run("run", "job", status=None)
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")
+        one.start()
+        bob = "--operator", one.operator("bob")
+        fleet.wait_until(lambda: worker.run(*bob, "pause", "job", status=None).returncode in (0, 5), 60, "the worker knows the key")
+        self.assertIn("only from a peer", " ".join(worker.run("resume", "job", status=fleet.FAILED).stderr.split()))
+        self.assertNotIn("refused", worker.run(*bob, "resume", "job", status=None).stderr)
 
     def test_conditions_and_streams_are_named(self):
         one = self.fleet.first_node()

@@ -35,7 +35,7 @@ class SilentChanges(fleet_case.FleetCase):
     def test_a_resume_cannot_expire_before_its_pause_is_forgotten(self):
         status, text = self.submit([self.resume(int(time.time() - 399 * 86400) * 1000 << 16)])
         self.assertNotEqual(status, 0)
-        self.assertIn(b"35 days", text)
+        self.assertIn(b"too far behind", text)
 
     def test_a_further_page_of_a_secret_has_its_own_row(self):
         for page in {}, {14: 1, 15: 1}:

@@ -120,6 +120,25 @@ static bool brings_own_command(const struct api *api, struct bytes record)
            (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
 }
 
+// Returns true if the record ends a pause of another key. On a worker, no peer might log that either.
+static bool lifts_foreign_pause(const struct api *api, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct pause resume;
+    if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_PAUSE ||
+        pause_decode(envelope.body, &arena, &resume))
+        return false;
+    for (size_t i = 0; i < resume.lift_count; i++) {
+        const struct table_record *pause =
+            table_find_record(&api->self->table, &(struct record_id){resume.lifts[i]});
+        const struct node_id author = pause ? table_record_signer(pause) : (struct node_id){0};
+        if (!node_id_equal(&author, &envelope.signer))
+            return true;
+    }
+    return false;
+}
+
 // Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
 // that would start runs are refused, because those runs could not be recorded.
 static const char *refuse_record(const struct api *api, struct bytes record, bool is_urgent)
@@ -131,6 +150,9 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
     if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
         return "a worker keeps no history of changes, so it takes its commands, arguments and variables only "
                "from a peer; repeat this there, or with --url ssh://PEER";
+    if (fleet_is_worker(api->fleet, &api->self->id) && lifts_foreign_pause(api, record))
+        return "a worker keeps no history of changes, so it takes the end of another key's pause only from a "
+               "peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
