@@ -17,6 +17,9 @@ static int check_revoked_changes(const struct session *session, const struct dir
 {
     struct revoked_changes changes;
     revoked_changes_find(session, node, &changes);
+    if (changes.has_expired_signer)
+        print_notice("warning: a key that has expired has invited or changed %s; revoke or renew that key",
+                     node->name);
     if (changes.has_taken_name || changes.is_invited)
         return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
                              "members`, then expel it, or accept it with `%s`",

@@ -5,6 +5,7 @@
 
 #include "node/cli/files/archive.h"
 #include "node/cli/files/ignore_rules.h"
+#include "node/cli/output/arena_text.h"
 #include "node/runner/exec/environment.h"
 
 static const char ANY_DEPTH[] = "**"; // known by its address, because two variables also give two stars
@@ -111,6 +112,20 @@ enum expected_match expected_match(const struct expected_files *expected, const 
     return best;
 }
 
+void expected_exclude(struct expected_files *expected, const char *pattern, struct arena *arena)
+{
+    expected->excludes =
+        arena_text_format(arena, "%s%s\n", expected->excludes ? expected->excludes : "", pattern);
+}
+
+static bool is_named(const struct expected_files *expected, const char *name)
+{
+    for (const struct expected_reading *at = expected->readings; at; at = at->next)
+        if (at->globs[0] && !at->globs[1] && strcmp(at->globs[0], name) == 0)
+            return true;
+    return false;
+}
+
 bool expected_is_excluded(const struct expected_files *expected, const char *path, bool is_folder)
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
@@ -123,8 +138,7 @@ bool expected_is_excluded(const struct expected_files *expected, const char *pat
     ignore_add(&rules, IGNORE_OPTION, expected->excludes);
     for (const char *next; (next = strtok_r(NULL, "/", &rest)); name = next) {
         ignore_enter(&rules, name);
-        if (name == copy &&
-            expected_match(expected, name) == EXPECTED_NAMED) // patterns also start in a named folder
+        if (name == copy && is_named(expected, name)) // patterns also start in a named folder
             ignore_add(&rules, IGNORE_OPTION, expected->excludes);
     }
     return name && ignore_match(&rules, name, is_folder) != IGNORE_ORIGIN_COUNT;

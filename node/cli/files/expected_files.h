@@ -9,7 +9,7 @@
 
 struct expected_files {                      // zeroed, it expects nothing
     const struct expected_reading *readings; // a list in the arena
-    const char *excludes;                    // borrowed; the patterns of --exclude, one in each line, or NULL
+    const char *excludes; // in the arena; the patterns of --exclude, one in each line, or NULL
 };
 
 enum expected_match { // each allows more than the one before
@@ -22,6 +22,7 @@ enum expected_match { // each allows more than the one before
 bool expected_has_variable(const char *pattern);
 // `arena` must have no ceiling.
 void expected_add(struct expected_files *expected, const char *pattern, struct arena *arena);
+void expected_exclude(struct expected_files *expected, const char *pattern, struct arena *arena); // likewise
 // `path` is relative to the archive's root.
 enum expected_match expected_match(const struct expected_files *expected, const char *path);
 // Returns true if an honest node leaves out the last component of `path`, because of the excludes.

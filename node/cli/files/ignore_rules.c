@@ -142,7 +142,7 @@ static bool names_other_file(int folder, const char *repository, struct arena *a
         return true;
     const char *config = arena_text_format(arena, "%sconfig", repository);
     return strcasestr(file_read_text(folder, config, O_NONBLOCK | O_NOFOLLOW, text, CONFIG_SIZE_MAX),
-                      "\texcludesfile = ") != NULL;
+                      "excludesfile") != NULL;
 }
 
 static int read_checkout(struct ignore_rules *rules, int folder)

@@ -64,6 +64,7 @@ class ProjectFolders(ProjectCase):
         self.sh("katydid cp $U p a:$PWD/up --exclude d/; diff -r -x d p up; test ! -e up/s/d")
         self.sh("katydid cp $U a:$PWD/p down --exclude s/d; diff -r up down")
         self.sh("""katydid cp $U "a:$PWD/p/**/[xf]" some --exclude d; test "$(find some -type f)" = some/s/f""")
+        self.sh("""mkdir '[id]'; touch '[id]'/{a,keep}.log; katydid cp $U "a:$PWD/[id]" odd --exclude '*.log' --exclude '!/keep.log'; test "$(ls odd)" = keep.log""")
         self.assertIn("--not-node", self.sh("katydid exec $U --exclude a -- true", 2))
         (self.here / "j.yaml").write_text("katydid: 1\njobs:\n  j: {attach: p/., exclude: f, attach_ignored: yes, shell: test -e .git -a ! -e s/f}\n")
         self.sh("katydid apply $U j.yaml; touch p/new; katydid set j --attach p/.; katydid run j --wait")
@@ -77,14 +78,14 @@ class ProjectFolders(ProjectCase):
         self.assertEqual(self.sent("--attach w/."), {"c"})
         self.sh("echo c >~/own; git config --global core.excludesFile '~/own'")
         self.assertEqual(self.sent("--attach w/."), {"b"})
-        self.sh("""echo b >~/at-work; git config -f ~/work core.excludesFile '~/at-work'; git config --global "includeIf.gitdir:$PWD/p/.path" '~/work'""")
+        self.sh("""echo b >~/at-office; git config -f ~/office core.excludesFile '~/at-office'; git config --global "includeIf.gitdir:$PWD/p/.path" '~/office'""")
         self.assertEqual(self.sent("--attach w/."), {"c"})
 
     @needs.program("git")
     def test_the_settings_of_a_checkout_choose_no_file(self):
         self.sh("git init -q p; touch p/{a,b}; echo a >private; git config -f included core.excludesFile $PWD/private; git -C p config include.path $PWD/included")
         self.assertEqual(self.sent("--attach p/."), {"a", "b"})
-        for change in "git -C p config core.excludesFile $PWD/private", "git -C p config --unset core.excludesFile; ln -sf $PWD/private p/.git/info/exclude":
+        for change in "git -C p config core.excludesFile $PWD/private", "sed -i 's/ = .*private/=x/' p/.git/config", "git -C p config --unset core.excludesFile; ln -sf $PWD/private p/.git/info/exclude":
             self.assertIn("follows neither", " ".join(self.sh(f"{change}; katydid exec $U --attach p -- true", 1).split()))
         self.sh("katydid exec $U --attach p --attach-ignored -- true")
 

@@ -233,9 +233,9 @@ int commands_cp(const struct command_line *line)
         return exec_run(&exec, NULL, &copy);
     }
     RETURN_IF_ERROR(copy_step_read_owner(command_line_find(line, "owner"), options));
-    const char *exclude, **excludes = &copying.destination.expected.excludes;
+    const char *exclude;
     for (size_t i = 0; (exclude = command_line_find_nth(line, "exclude", i)); i++)
-        *excludes = arena_text_format(&arena, "%s%s\n", i ? *excludes : "", exclude);
+        expected_exclude(&copying.destination.expected, exclude, &arena);
     if (is_many || !strpbrk(words[3], "?["))
         copying.destination.literal = NULL;
     copying.destination.path = to.path;

@@ -129,6 +129,8 @@ static int expect_files(struct fetching *fetching, const char *job)
         RETURN_IF_ERROR(check_folder(fetching, files->collect[i], pattern));
         expected_add(expected, pattern, fetching->arena);
     }
+    for (size_t i = 0; definition_seals_files(definition) && i < files->exclude_count; i++) // of a `cp`
+        expected_exclude(expected, files->excludes[i], fetching->arena);
     fetching->destination.key = definition_seals_files(definition) ? &fetching->key : NULL;
     return fetching->destination.key ? copy_key_load(fetching->session, job, &fetching->key) : COMMAND_DONE;
 }
