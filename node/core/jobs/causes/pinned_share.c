@@ -144,14 +144,15 @@ static const struct table_record *find_definition(const struct table_job *job)
     return record ? record : job->records;
 }
 
+// The namespace has already been charged for `shared_bytes` of the size.
 static void charge_held(struct pinned_count *count, const struct node_id *key, const char *job,
-                        uint64_t size_bytes)
+                        uint64_t size_bytes, uint64_t shared_bytes)
 {
     const struct share_owner space = {account_of_namespace(key, job), SHARE_RELEASED};
     if (!size_bytes)
         return;
     share_charge(&count->held, &space,
-                 (struct share_amount){!item_bytes(&count->held, key, job), size_bytes});
+                 (struct share_amount){!item_bytes(&count->held, key, job), size_bytes - shared_bytes});
     charge(&count->held, account_of(key, bytes_of_text(job)), SHARE_RELEASED, size_bytes);
 }
 
@@ -163,6 +164,8 @@ static void charge_awaited(struct backlogs *backlogs, const char *upstream, uint
     const struct completions *store = &backlogs->sources->completions;
     const struct job *producer = jobs_find_present(backlogs->jobs, upstream);
     const uint64_t bytes_max = budget_bytes(backlogs, BACKLOG_SHARE_CEILING);
+    CLEANUP(share_deinit)
+    struct share_accounts charged = {0}; // by namespace; its jobs await the same results
     uint64_t unlimited_bytes = 0;
     completions_refresh(backlogs->sources);
     for (int is_replaced = 0; is_replaced < 2; is_replaced++)
@@ -172,13 +175,16 @@ static void charge_awaited(struct backlogs *backlogs, const char *upstream, uint
             const struct job *job = trigger->job;
             const uint64_t size_bytes = MIN_OF(
                 result_bytes * completions_count_needed(backlogs->sources, trigger, upstream), bytes_max);
+            const struct node_id space = account_of_namespace(&job->spec.signer, job->name);
+            const uint64_t shared_bytes = MIN_OF(size_bytes, share_used(&charged, &space).bytes);
+            charge(&charged, space, SHARE_RELEASED, size_bytes - shared_bytes);
             if (backlog_share_has_limits(backlogs, &job->spec.signer))
-                charge_held(&backlogs->pinned.next, &job->spec.signer, job->name, size_bytes);
+                charge_held(&backlogs->pinned.next, &job->spec.signer, job->name, size_bytes, shared_bytes);
             else
                 unlimited_bytes = MAX_OF(unlimited_bytes, size_bytes);
         }
     if (producer && backlog_share_has_limits(backlogs, &producer->spec.signer))
-        charge_held(&backlogs->pinned.next, &producer->spec.signer, upstream, unlimited_bytes);
+        charge_held(&backlogs->pinned.next, &producer->spec.signer, upstream, unlimited_bytes, 0);
 }
 
 static void on_row(const struct disk_read *read, const struct event_row *row)
@@ -212,7 +218,7 @@ static void on_row(const struct disk_read *read, const struct event_row *row)
             charge(accounts, account_of(&payer, bytes_of_text(OTHER_JOBS)), SHARE_RELEASED, caused_bytes);
     }
     if (job->active && node_id_equal(&payer, &definer)) // nothing waits for long after a removal
-        charge_held(count, &definer, name, held_bytes);
+        charge_held(count, &definer, name, held_bytes, 0);
 }
 
 static bool has_full_account(const struct share_accounts *accounts, struct share_amount budget)

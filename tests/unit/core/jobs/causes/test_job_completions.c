@@ -1,4 +1,5 @@
 // test_job_completions.c - tests the set of upstream results that is kept for downstream jobs.
+#include "node/calendar/trigger_error.h"
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/open_joins.h"
