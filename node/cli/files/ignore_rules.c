@@ -95,16 +95,22 @@ static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int 
     return 0;
 }
 
-// Reads the user's own ignore file, after the shell has run `setup`. Only git knows all the places that can
-// set it, and some depend on the checkout. A checkout can come from a node, so git must use none of its
-// settings.
-static int read_users_file(struct ignore_rules *rules, int folder, const char *setup)
+struct users_file {    // the last answer of git, because one `apply` can attach from a checkout thousands of
+                       // times
+    const char *setup; // shell commands that select the user
+    struct stat checkout;
+    char *path; // owned and real, or NULL
+};
+
+// Only git knows all the places that can set the file, and some depend on the checkout. A checkout can come
+// from a node, so git must use none of its settings.
+static char *find_users_file(int folder, const char *setup, struct arena *arena)
 {
     char path[PATH_MAX] = "";
     CLEANUP(file_close_fd) int inherited = dup(folder);
     FILE *git = popen(
         arena_text_format(
-            rules->arena,
+            arena,
             "exec </dev/null 2>/dev/null; cd /; %s git --git-dir=/proc/self/fd/%d/.git config --global "
             "--includes --path core.excludesFile || "
             "git config --path core.excludesFile || echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
@@ -114,8 +120,20 @@ static int read_users_file(struct ignore_rules *rules, int folder, const char *s
         path[fgets(path, sizeof path, git) ? strcspn(path, "\n") : 0] = '\0';
         pclose(git);
     }
-    AUTO_FREE char *real = realpath(path, NULL);
-    return real ? read_file(rules, IGNORE_GIT, folder, real) : 0;
+    return realpath(path, NULL);
+}
+
+static int read_users_file(struct ignore_rules *rules, int folder, struct users_file *file)
+{
+    struct stat checkout;
+    if (fstat(folder, &checkout) != 0)
+        return -errno;
+    if (checkout.st_dev != file->checkout.st_dev || checkout.st_ino != file->checkout.st_ino) {
+        free(file->path);
+        file->path = find_users_file(folder, file->setup, rules->arena);
+        file->checkout = checkout;
+    }
+    return file->path ? read_file(rules, IGNORE_GIT, folder, file->path) : 0;
 }
 
 // Returns the folder with the checkout's settings. In a submodule or worktree, .git is a file that names the
@@ -147,17 +165,21 @@ static bool names_other_file(int folder, const char *repository, struct arena *a
 
 static int read_checkout(struct ignore_rules *rules, int folder)
 {
+    static struct users_file own = {.setup = ""},
+                             callers = {
+                                 .setup =
+                                     "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\";"};
     const char *repository = find_repository(folder, rules->arena);
     if (names_other_file(folder, repository, rules->arena)) {
         print_notice("a git checkout has its own core.excludesFile, or a link as .git/info/exclude, and "
                      "katydid follows neither; "
-                     "copy those rules into .git/info/exclude, or use --attach-ignored with --exclude");
+                     "make .git/info/exclude a file with those rules and unset the setting, or use "
+                     "--attach-ignored with --exclude");
         return -ENOTSUP;
     }
-    RETURN_IF_ERROR(read_users_file(rules, folder, ""));
+    RETURN_IF_ERROR(read_users_file(rules, folder, &own));
     if (sudo_find_caller())
-        RETURN_IF_ERROR(read_users_file(rules, folder,
-                                        "export HOME=\"$(getent passwd -- \"$SUDO_USER\" | cut -d: -f6)\";"));
+        RETURN_IF_ERROR(read_users_file(rules, folder, &callers));
     return read_file(rules, IGNORE_GIT, folder,
                      arena_text_format(rules->arena, "%sinfo/exclude", repository));
 }
