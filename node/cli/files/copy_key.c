@@ -21,7 +21,7 @@ static int check_revoked_changes(const struct session *session, const struct dir
         print_notice("warning: a key that has expired has invited or changed %s; revoke or renew that key",
                      node->name);
     if (changes.has_taken_name || changes.is_invited)
-        return print_failure("a revoked key gave the name %s to node %s; check its address in `katydid "
+        return print_failure("a revoked key invited or named the node %s (%s); check its address in `katydid "
                              "members`, then expel it, or accept it with `%s`",
                              node->name, print_hex(&node->id, 4).text, revoked_changes_remedy(node).text);
     return COMMAND_DONE;

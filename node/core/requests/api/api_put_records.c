@@ -129,6 +129,8 @@ static bool lifts_foreign_pause(const struct api *api, struct bytes record)
     if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_PAUSE ||
         pause_decode(envelope.body, &arena, &resume))
         return false;
+    if (resume.tasks.kind == TASK_CHANGE_PAUSE) // this lists its chunk, and lifts nothing
+        return false;
     for (size_t i = 0; i < resume.lift_count; i++) {
         const struct table_record *pause =
             table_find_record(&api->self->table, &(struct record_id){resume.lifts[i]});
