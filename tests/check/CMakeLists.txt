@@ -1,6 +1,6 @@
 # The project's coding rules: check.NAME runs check_NAME.py, which fails if its rule is broken.
 set(check "${CMAKE_CURRENT_SOURCE_DIR}/check")
-foreach(name format layers headers reasons sizes states words worker_rules plain_build page_fetch commit scenarios)
+foreach(name format layers headers reasons sizes states words worker_rules plain_build page_fetch commit scenarios packages)
     katydid_test(check.${name} COMMAND ${python} "${check}_${name}.py")
 endforeach()
 katydid_test(check.symbols NEEDS core COMMAND ${python} "${check}_symbols.py" "${CMAKE_BINARY_DIR}" "${CMAKE_C_COMPILER}")
