@@ -75,10 +75,17 @@ static bool is_common(const struct blocks *blocks, const char *key, struct bytes
     return having == blocks->job_count && same >= 2 && 2 * same > having;
 }
 
+// Returns true if the value is a literal block. Its empty lines and comments are not part of `text`.
+static bool is_literal(const char *key, struct bytes text)
+{
+    const size_t value_at = KEY_INDENT + strlen(key) + strlen(": ");
+    return text.size > value_at && text.data[value_at] == '|';
+}
+
 static void extract_default(struct blocks *blocks, const char *key, struct buffer *defaults)
 {
     struct bytes text = find_majority(blocks, key);
-    if (!job_schema_may_be_default(key) || !is_common(blocks, key, text))
+    if (!job_schema_may_be_default(key) || is_literal(key, text) || !is_common(blocks, key, text))
         return;
     for (size_t i = 0; i < blocks->count; i++)
         blocks->items[i].is_default |= bytes_equal(blocks->items[i].text, text);

@@ -304,6 +304,18 @@ static void names_are_stable_and_unique_per_machine(void **state)
     assert_string_not_equal(import_as("debian", machine, "@daily tar a\n")->name, name);
 }
 
+// Two systemd units give such text, if an argument of ExecStopPost= has an empty line or a comment.
+static void scripts_that_begin_alike_stay_whole(void **state)
+{
+    (void)state;
+    static const char JOBS[] = "  a:\n    shell: x\n    finally: |-\n      echo 'ended\n\n      a'\n"
+                               "  b:\n    shell: x\n    finally: |-\n      echo 'ended\n      # b'\n";
+    free_import();
+    job_defaults_print_file(bytes_of_text(JOBS), &file);
+    buffer_add_u8(&file, 0);
+    assert_non_null(strstr((const char *)file.data, JOBS));
+}
+
 static int tear_down(void **state)
 {
     (void)state;
@@ -325,6 +337,7 @@ int main(void)
         cmocka_unit_test(bsd_has_groups_and_pauses),
         cmocka_unit_test(an_import_is_a_job_file),
         cmocka_unit_test(cron_behavior_is_written_once_as_defaults),
+        cmocka_unit_test(scripts_that_begin_alike_stay_whole),
         cmocka_unit_test(settings_are_interpreted_per_dialect),
         cmocka_unit_test(starts_merged_by_dst_get_a_warning),
         cmocka_unit_test(names_are_stable_and_unique_per_machine),
