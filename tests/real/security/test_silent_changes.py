@@ -37,6 +37,15 @@ class SilentChanges(fleet_case.FleetCase):
         self.assertNotEqual(status, 0)
         self.assertIn(b"too far behind", text)
 
+    def test_a_worker_takes_no_pause_that_its_peer_would_soon_refuse(self):
+        peer, self.node = self.node, self.fleet.join("w", self.node, "--worker")
+        peer.run("set", "job", "--node", "w", "--accept", "all")
+        fleet.wait_until(lambda: self.node.run("show", "job", status=None).returncode == 0, 60, "the worker has the job")
+        record, _ = self.sign(PAUSE, {1: b"main", 2: b"job", 3: 1, 4: int(time.time() - 7200) * 1000 << 16, 7: self.number})
+        self.assertIn(b"too far behind", self.submit([record])[1])
+        self.node = peer
+        self.assertEqual(self.submit([record])[0], 0)
+
     def test_a_further_page_of_a_secret_has_its_own_row(self):
         for page in {}, {14: 1, 15: 1}:
             self.put(SECRET, {1: b"main", 2: b"URL", 3: 1, 4: 1, 5: self.first_stamp, 6: self.number, 10: os.urandom(32),
