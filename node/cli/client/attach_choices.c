@@ -114,8 +114,7 @@ int attach_choices_check_file(const struct signer *signer, const struct definiti
     struct seen_versions *seen = signer->trust->seen;
     const struct hash doubts = key_of_job(SEEN_FOREIGN_PATHS, job);
     const bool may_be_copied = base ? !are_own(seen, base) : seen_get(seen, doubts) % 2;
-    if (!may_be_copied || signer->trust->log.operator_count == 1 || are_own(seen, job) ||
-        command_line_has(signer->line, "dry-run"))
+    if (!may_be_copied || are_own(seen, job) || command_line_has(signer->line, "dry-run"))
         return COMMAND_DONE;
     if (!confirm(signer, job))
         return COMMAND_FAILED;

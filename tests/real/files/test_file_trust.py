@@ -220,6 +220,11 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("sends f", self.sh(f"cp -r {self.fleet.keys} laptop; rm laptop/versions; " + edit.replace("katydid", "katydid --keys laptop"), 1))
         self.sh("echo more >>f; katydid apply j.yaml; sed -i s/private/other/ j.yaml; katydid apply j.yaml")
 
+    def test_no_thief_of_the_only_key_chooses_what_a_job_file_uploads(self):
+        self.sh("katydid add j $U --attach src -- true")
+        self.sh(f"katydid --keys thiefs --operator {self.fleet.keys}/operator.key set j --attach src --attach f")
+        self.assertIn("sends f", self.sh("katydid export | sed -E 's/, content: [^}]*//' >j.yaml; katydid apply j.yaml", 1))
+
     def test_cp_trusts_nothing_that_others_could_move_into_a_drop_folder(self):
         self.sh("mkdir -m 1777 tmp; mkdir -m 777 tmp/d; install -m 666 /dev/null tmp/f; chmod 700 f; katydid cp $U f a:$PWD/tmp/")
         self.assertEqual((self.here / "tmp/f").stat().st_mode & 0o777, 0o700)

@@ -46,6 +46,12 @@ class SilentChanges(fleet_case.FleetCase):
         self.node = peer
         self.assertEqual(self.submit([record])[0], 0)
 
+    def test_a_worker_takes_no_change_to_the_pause_of_a_batch(self):
+        self.node = self.fleet.join("w", self.node, "--worker")
+        for kind in 1, 2:  # a pause can end another, like a resume
+            fields = {1: b"main", 2: forgery.one_off(), 3: 1, 6: os.urandom(32), 7: self.number} | forgery.tasks(kind)
+            self.assertIn(b"only from a peer", self.submit([self.sign(PAUSE, fields, 4)[0]])[1])
+
     def test_a_further_page_of_a_secret_has_its_own_row(self):
         for page in {}, {14: 1, 15: 1}:
             self.put(SECRET, {1: b"main", 2: b"URL", 3: 1, 4: 1, 5: self.first_stamp, 6: self.number, 10: os.urandom(32),

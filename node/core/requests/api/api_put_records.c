@@ -120,7 +120,7 @@ static bool brings_own_command(const struct api *api, struct bytes record)
            (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
 }
 
-// Returns true if the record ends a pause of another key. On a worker, no peer might log that either.
+// Returns true if the record may end a pause of another key. On a worker, no peer might log that either.
 static bool lifts_foreign_pause(const struct api *api, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -129,8 +129,8 @@ static bool lifts_foreign_pause(const struct api *api, struct bytes record)
     if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_PAUSE ||
         pause_decode(envelope.body, &arena, &resume))
         return false;
-    if (resume.tasks.kind == TASK_CHANGE_PAUSE) // this lists its chunk, and lifts nothing
-        return false;
+    if (resume.tasks.kind) // the latest change of a batch's tasks wins, whichever key made the others
+        return true;
     for (size_t i = 0; i < resume.lift_count; i++) {
         const struct table_record *pause =
             table_find_record(&api->self->table, &(struct record_id){resume.lifts[i]});
@@ -153,8 +153,8 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
         return "a worker keeps no history of changes, so it takes its commands, arguments and variables only "
                "from a peer; repeat this there, or with --url ssh://PEER";
     if (fleet_is_worker(api->fleet, &api->self->id) && lifts_foreign_pause(api, record))
-        return "a worker keeps no history of changes, so it takes the end of another key's pause only from a "
-               "peer; repeat this there, or with --url ssh://PEER";
+        return "a worker keeps no history of changes, so it takes the pause of a batch or the end of another "
+               "key's pause only from a peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
