@@ -30,7 +30,9 @@ static bool check_secret(const struct session *session, const struct verified_se
         print_notice("%s: cannot run on %s, which secret %s is not sealed to; to change that, run `katydid "
                      "secret %s %s`%s",
                      job_name.text, nodes, name.text, can_sync ? "sync" : "set", name.text,
-                     needs_selection || !can_sync ? " with --node or --where" : "");
+                     needs_selection || !can_sync
+                         ? " with --node or --where (and --workers) for all nodes that need it"
+                         : "");
     return nodes[0] != 0;
 }
 

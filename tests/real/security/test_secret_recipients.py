@@ -35,6 +35,12 @@ class Recipients(fleet_case.FleetCase):
         self.assert_needs_choice()
         self.assertIn("lab/TOKEN is not adopted", notices)
 
+    def test_a_narrower_selection_names_the_nodes_that_it_drops(self):
+        self.fleet.join("till", self.node, "--worker")
+        self.node.run("secret", "set", "TOKEN", "--all", "--workers", stdin="old value")
+        said = " ".join(self.node.run("secret", "set", "TOKEN", "--all", stdin="new value").stderr.split())
+        self.assertRegex(said, "no longer sealed to till.*--workers")
+
     def test_sync_does_not_endorse_a_selection(self):
         self.plant()
         errors = self.node.run("secret", "sync", "--yes", status=None).stderr

@@ -211,6 +211,22 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
     return COMMAND_DONE;
 }
 
+// Warns of the nodes that have the present value, and that the new selection leaves out.
+static void notice_dropped(const struct secret_command *command, const struct draft *draft)
+{
+    json_auto_t *names = json_array();
+    for (const struct directory_node *node = NULL;
+         command->entry && (node = secrets_next_node(&command->session, &command->secrets, node));)
+        if (secret_is_sealed_to(command->entry, &node->id) && !secret_selects(&draft->secret.selection, node))
+            json_array_append_new(names, document_text(node->name));
+    AUTO_FREE char *dropped = secrets_join(names);
+    if (dropped[0])
+        print_notice("warning: no longer sealed to %s: services there keep the old value, and new runs that "
+                     "need it are denied; to undo that, repeat this with a wider selection (--all and "
+                     "--where include workers only with --workers)",
+                     dropped);
+}
+
 int secret_set(struct secret_command *command)
 {
     CLEANUP(draft_deinit) struct draft draft = {0};
@@ -231,6 +247,7 @@ int secret_set(struct secret_command *command)
     if (omitted[0])
         print_notice("not sealed to %s; to add new nodes, run `katydid secret sync %s`", omitted,
                      draft.name.text);
+    notice_dropped(command, &draft);
     return COMMAND_DONE;
 }
 
