@@ -378,12 +378,12 @@ bool history_is_same_run(const struct history_item *a, const struct history_item
 }
 
 // Returns true if the row can have tasks. A run that was recorded as started by no node gets them if its
-// nodes return.
+// nodes return, or from a retry.
 static bool may_have_tasks(const struct history_item *row)
 {
     const enum reason_code code = reason_code(row->reason);
     return row->run_count || row->other_count || row->is_derived || code == REASON_EXPIRED_WHILE_OFFLINE ||
-           code == REASON_VERSION_UNUSABLE;
+           code == REASON_VERSION_UNUSABLE || code == REASON_NO_ELIGIBLE_NODE;
 }
 
 void history_sort_by_run(struct history *history)

@@ -183,6 +183,10 @@ int run_request_submit(const struct command_line *line, struct session *session,
     if (request->target_count > sign_target_count_max())
         return submit_divided(line, session, request);
     const char *job = name_short_job(session->view.job);
+    if (session->view.signed_.definition.spread == DEFINITION_SPREAD_ALL &&
+        reason_code(session->view.row->problem) == REASON_NO_ELIGIBLE_NODE) // no later node would owe a task
+        return print_failure("%s has %s; change the job or the labels, and repeat this", job,
+                             reason_text(session->view.row->problem).text);
     struct record_id id;
     int status = put_request(session, request, &id);
     if (status != COMMAND_DONE || session->is_printing)

@@ -134,7 +134,6 @@ static void init_span(struct completions_view *view, const struct trigger_source
                       const struct job *job, const struct definition *replaced, struct span span)
 {
     const struct completions *store = &sources->completions;
-    const int64_t earliest_ms = cause_earliest_ms(sources->jobs, job);
     *view = (struct completions_view){.results = base_alloc(span.end - span.first + 1, sizeof *view->results),
                                       .items = base_alloc(span.end - span.first + 1, sizeof *view->items),
                                       .jobs = sources->jobs,
@@ -143,7 +142,6 @@ static void init_span(struct completions_view *view, const struct trigger_source
         const struct completions_item *item = store->items[i];
         bool of_hook = completions_is_hook(sources, item->occurrence.job);
         if (!completions_is_final(sources, item) || !completions_is_followed(job, item) ||
-            item->result.ended_ms < earliest_ms ||
             !is_named(replaced ? replaced : jobs_definition(sources->jobs, job), job->name,
                       item->occurrence.job, of_hook))
             continue;

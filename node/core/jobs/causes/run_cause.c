@@ -202,6 +202,13 @@ int64_t cause_earliest_ms(const struct jobs *jobs, const struct job *job)
     return MAX_OF(joined_ms > self->wall_ms + CLOCK_AHEAD_MS ? 0 : joined_ms, jobs_labelled_ms(jobs, job));
 }
 
+bool cause_reaches_node(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    return at_ms >= cause_earliest_ms(jobs, job) &&
+           (!job->spec.is_per_node || at_ms >= job->ranking.selected_ms ||
+            run_version_is_stranded(jobs, job, at_ms));
+}
+
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause)
 {

@@ -37,6 +37,9 @@ struct attempts_key cause_key(const struct trigger_sources *sources, const struc
 // Returns the wall time before which no event, upstream result or run request starts the job on this node.
 // For a job on every node, that is when this node joined or got the job's labels. Returns 0 for other jobs.
 int64_t cause_earliest_ms(const struct jobs *jobs, const struct job *job);
+// Returns true if an event or run request from wall time `at_ms` can start the job on this node. A node that
+// a later edit has added takes it only in place of nodes that never got it.
+bool cause_reaches_node(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 // Returns true if the job's attempt table already contains this occurrence of the trigger.
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause);

@@ -1,9 +1,9 @@
 // unstarted_runs.c - records the expired events and run requests that no owner is responsible for.
 //
-// That is the case if all nodes of a job that runs on every node were offline, or if an edit has added or
-// removed `--spread all` after a run request (job/run_version.h). The job's first replica then has a skip
-// record written for each such cause that has none (unrecorded_causes.c). A request that names its nodes
-// gets a record for each task instead, because the other nodes owe nothing.
+// That is the case if all nodes of a job that runs on every node were offline or replaced by an edit, or if
+// an edit has added or removed `--spread all` after a run request (job/run_version.h). The job's first
+// replica then has a skip record written for each such cause that has none (unrecorded_causes.c). A request
+// that names its nodes gets a record for each task instead, because the other nodes owe nothing.
 //
 // A cause that expired while this node was offline may be known nowhere else, whatever the kind of job. So
 // every node asks about those when it returns.
@@ -105,9 +105,12 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     size_t count = 0, capacity = 0;
     struct owner_rank rank = {0};
     const bool is_late = is_unseen(ingest, cause.expires_ms);
+    cause.is_overtaken |= job->spec.is_per_node && jobs_next_node(ingest->jobs, job, NULL) &&
+                          !run_version_next_node(ingest->jobs, job, cause.at_ms, NULL);
     const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;
-         !is_late && job->spec.is_per_node && (node = jobs_next_node(ingest->jobs, job, node));) {
+         !is_late && job->spec.is_per_node &&
+         (node = run_version_next_node(ingest->jobs, job, cause.at_ms, node));) {
         if (!inquiry_was_offline(ingest, &node->id, cause.expires_ms)) {
             count = 0;
             break;
@@ -143,7 +146,7 @@ static void examine_stranded(const struct ingest *ingest, const struct job *job,
     if (!fleet_is_worker(ingest->fleet, &ingest->self->id) ||
         (jobs_may_own(ingest->jobs, job, &ingest->self->id) &&
          recovery_targets_self(ingest->schedule, request) &&
-         stamp_wall_ms(request->stamp) >= cause_earliest_ms(ingest->jobs, job)))
+         cause_reaches_node(ingest->jobs, job, stamp_wall_ms(request->stamp))))
         backlog_review_unclaimed(ingest->schedule, job,
                                  &(struct backlog_row){.key = key,
                                                        .stamp = request->stamp,

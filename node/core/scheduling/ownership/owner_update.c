@@ -10,6 +10,7 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/owner_view_cache.h"
+#include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/schedule.h"
@@ -47,6 +48,16 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
     // Recover unfinished claims. If this node's disk was restored from a backup, peers may have sent back
     // claims that it had forgotten.
     triggers_recover(takeovers->schedule, job);
+}
+
+// Returns true if a run of the per-node job may lack nodes, and this node is its first replica.
+static bool records_unmatched(struct takeovers *takeovers, const struct job *job)
+{
+    struct owner_rank rank = {0};
+    if (job->spec.has_dependencies && job->evidence.replica_ms && fleet_is_settled(takeovers->fleet) &&
+        (jobs_definition(takeovers->jobs, job)->nodes_since || !jobs_next_node(takeovers->jobs, job, NULL)))
+        owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    return rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
 }
 
 static void update_eligibility(const struct takeovers *takeovers, struct job *job,
@@ -108,6 +119,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);
+        OWN(&job->ranking, selected_ms) = run_version_selected_ms(takeovers->jobs, job);
+        OWN(&job->ranking, records_unmatched) = records_unmatched(takeovers, job);
         own_per_node(takeovers, job);
         OWN(&job->ranking, records_skips) = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         suspension_update(takeovers->schedule, job);

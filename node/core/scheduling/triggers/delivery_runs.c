@@ -175,7 +175,7 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
     const struct inbox *inbox = inbox_of(schedule, job, row);
     if (inbox->runs.check == INBOX_CHECK_DUPLICATE && hash_equal(&inbox->runs.checked, &row->key.cause))
         return false;
-    if (row->origin == INBOX_BROADCAST && stamp_wall_ms(row->stamp) < cause_earliest_ms(schedule->jobs, job))
+    if (row->origin == INBOX_BROADCAST && !cause_reaches_node(schedule->jobs, job, stamp_wall_ms(row->stamp)))
         return false;
     return !inbox_is_finished(inbox, delivery_of_row(row).range) && !is_debounced(schedule, job, row);
 }

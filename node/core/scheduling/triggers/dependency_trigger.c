@@ -14,7 +14,10 @@
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
+#include "node/core/jobs/job/owner_ranking.h"
+#include "node/core/jobs/job/run_version.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/triggers/dead_path.h"
 #include "node/core/scheduling/triggers/dropped_causes.h"
@@ -181,6 +184,33 @@ static int64_t upload_end_ms(const struct schedule *schedule, const struct job *
     return fleet_is_offline(schedule->fleet, &item->signer) ? item->arrived_ms + UPLOAD_MS : 0;
 }
 
+// Returns false if this node was not among the nodes of the per-node job when a result ended.
+static bool is_owed(const struct schedule *schedule, const struct job *job, int64_t ended_ms)
+{
+    return !job->spec.is_per_node ||
+           (backlog_is_responsible(job) &&
+            ended_ms >= MAX_OF(cause_earliest_ms(schedule->jobs, job), job->ranking.selected_ms));
+}
+
+// Records the whole run as missed if no node owes a task in it, and none has a record. The run cannot wait,
+// because a node that matches later owes no earlier task. After a per-node job, a former node that was
+// online went by its own upstream task, which need not have fired the trigger.
+static void miss_if_unmatched(struct schedule *schedule, const struct job *job,
+                              const struct backlog_row *task, const struct completions_item *last)
+{
+    const int64_t ended_ms = last->result.ended_ms;
+    if (!job->ranking.records_unmatched || run_version_next_node(schedule->jobs, job, ended_ms, NULL) ||
+        (completions_is_per_node(last) && !run_version_is_stranded(schedule->jobs, job, ended_ms)))
+        return;
+    const struct reason reason =
+        jobs_next_node(schedule->jobs, job, NULL)
+            ? reason_make(REASON_VERSION_UNUSABLE)
+            : reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(schedule->jobs, job).packed);
+    struct backlog_row run = {.key = task->key, .stamp = task->stamp, .expired = reason.packed};
+    run.key.target = (struct node_id){0};
+    backlog_review_unclaimed(schedule, job, &run);
+}
+
 // Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.
 // Returns false if it is too late for that.
 static bool list_run(struct schedule *schedule, struct job *job, struct backlog_row row,
@@ -190,6 +220,12 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     row.expires_ms = ended_ms + completions_window_ms(schedule->jobs, job);
     const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
                is_late = ended_ms <= window_start_ms(schedule, job, row.key.trigger);
+    row.stamp = stamp_of_wall_ms(ended_ms);
+    if (!is_owed(schedule, job, ended_ms)) {
+        if (!is_late && !low_water_covers(schedule->jobs, job, ended_ms))
+            miss_if_unmatched(schedule, job, &row, last);
+        return true;
+    }
     if (low_water_covers(schedule->jobs, job, ended_ms)) { // a pruned run must not be repeated
         miss_below_mark(schedule, job, &row.key, last);
         return false;
@@ -200,7 +236,6 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     const struct reason expired = has_arrived_late ? explain_late_arrival(last)
                                                    : reason_make(REASON_UPSTREAM_EXPIRED, last->result.job);
     row.kind = BACKLOG_UPSTREAM;
-    row.stamp = stamp_of_wall_ms(ended_ms);
     row.last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
     row.expired = expired.packed;
     row.not_before_ms = MIN_OF(upload_end_ms(schedule, job, last), row.expires_ms - UPLOAD_MS);
@@ -290,7 +325,8 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         struct completions_found found;
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
-        dead_path_on_result(schedule, job, &candidate, view, newest);
+        if (is_owed(schedule, job, item->result.ended_ms))
+            dead_path_on_result(schedule, job, &candidate, view, newest);
         if (view->is_per_node && candidate.trigger->all && !candidate.window &&
             candidate.trigger->outcome == DEFINITION_OUTCOME_ANY && item->result.root.pass.at_ms)
             rejoin_task(schedule, job, &candidate, view, item->result.root);
@@ -342,9 +378,15 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     completions_refresh(schedule->sources);
     const bool is_owner = schedule_can_claim(schedule, job);
     // No other node keeps the backlog of a per-node job, so a node that cannot run it is its own replica
-    const bool is_replica = job->spec.is_per_node ? job->suspension && backlog_is_responsible(job)
-                                                  : job->evidence.replica_ms != 0;
+    const bool is_replica = !job->spec.is_per_node        ? job->evidence.replica_ms != 0
+                            : backlog_is_responsible(job) ? job->suspension != NULL
+                                                          : job->ranking.records_unmatched;
     uint64_t *seen = is_owner ? &OWN(job, events).upstream_serial : &OWN(job, events).copied_serial;
+    if (job->spec.is_per_node && job->ranking.records_unmatched &&
+        job->events.nodes_since != jobs_definition(schedule->jobs, job)->nodes_since) {
+        OWN(job, events).nodes_since = jobs_definition(schedule->jobs, job)->nodes_since;
+        OWN(job, events).copied_serial = 0; // the edit may have removed the nodes that owe an earlier run
+    }
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].join)
             joins_advance(schedule->sources, job, i, is_owner || is_replica ? list_join : NULL, schedule);

@@ -55,7 +55,7 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
     const struct definition_trigger *trigger = trigger_by_number(definition, index);
     return item->stamp > jobs_since(job, index) && item->expires_ms > schedule->self->wall_ms &&
            event_trigger_matches(schedule->self, definition, trigger, item) &&
-           stamp_wall_ms(item->stamp) >= cause_earliest_ms(schedule->jobs, job);
+           cause_reaches_node(schedule->jobs, job, stamp_wall_ms(item->stamp));
 }
 
 // --- listing events ---

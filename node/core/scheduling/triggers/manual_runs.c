@@ -57,7 +57,7 @@ static bool is_runnable(const struct schedule *schedule, const struct job *job,
                         const struct run_request *request)
 {
     return is_run_of(job, request) &&
-           cause_earliest_ms(schedule->jobs, job) <= stamp_wall_ms(request->stamp) &&
+           cause_reaches_node(schedule->jobs, job, stamp_wall_ms(request->stamp)) &&
            !run_version_is_overtaken(schedule->jobs, job, request);
 }
 

@@ -1,0 +1,94 @@
+# test_added_nodes.py - a node that an edit or a label adds to a `--spread all` job owes no task of an earlier run.
+import pathlib
+
+import fleet
+import fleet_case
+import suite
+
+EVERYWHERE = "--spread", "all", "--workers"
+
+
+class AddedNodes(fleet_case.FleetCase):
+    def setUp(self):
+        self.one = self.fleet.first_node()
+        self.two = self.fleet.join("two", self.one, "--label", "site=b")
+        self.worker = self.fleet.join("w", self.one, "--worker", "--label", "site=b")
+        self.one.run("label", "one", "site=a")
+        self.one.add("first", "--node", "one", "--", "true")
+
+    def test_an_edit_repeats_no_earlier_cause(self):
+        log = pathlib.Path(self.fleet.path("starts"))
+        log.touch()
+        jobs = {"after": ("--after", "first"), "event": ("--event", "go"), "manual": ()}
+        for name, trigger in jobs.items():
+            self.one.add(name, *trigger, *EVERYWHERE, "--where", "site=a", "--shell", f"echo {name} $KATYDID_NODE >>{log}")
+
+        def fire(*nodes):
+            for command in ("run", "first"), ("emit", "go"), ("run", "manual"):
+                self.one.run(*command)
+            wanted = sorted(f"{name} {node}" for name in jobs for node in nodes)
+            fleet.wait_until(lambda: len(log.read_text().splitlines()) >= len(wanted), 60, "the tasks start")
+            self.assertEqual(sorted(log.read_text().splitlines()), wanted)
+
+        fire("one")
+        for name in jobs:
+            self.one.run("set", name, "--where", "site=b")
+        fleet.wait_until(lambda: len(self.worker.ask("jobs")) == len(jobs), 60, "the worker has the jobs")
+        self.one.stop()
+        self.one.start()  # the upstream job's owner then offers its results again
+        fire("one", "two", "w")
+        for name in jobs:  # a job's runs start in order, so none is still to come
+            self.one.run("run", name, "--wait")
+        self.assertEqual(len(log.read_text().splitlines()), 5 * len(jobs))
+
+    def test_a_step_that_matches_no_node_is_missed_and_can_be_retried(self):
+        self.one.add("step", "--after", "first", *EVERYWHERE, "--where", "site=typo", "--", "true")
+        self.one.add("last", "--after", "step", "--", "true")
+        self.assertIn("no eligible node", self.one.run("run", "step", status=fleet.FAILED).stderr)
+        self.assertIn("step: missed: no eligible node", self.one.run("run", "first", "--chain", status=fleet.FAILED).stdout)
+        self.one.run("set", "step", "--where", "site=b")
+        self.one.run("retry", "first", "--chain")
+        self.assertEqual(len(self.one.ended("last", "ok")), 1)
+
+    @suite.slow
+    def test_a_step_that_is_moved_off_its_offline_node_is_missed(self):
+        self.one.add("step", "--after", "first", "--spread", "all", "--node", "two", "--", "true")
+        self.one.add("event", "--event", "go", "--spread", "all", "--node", "two", "--", "true")
+        self.two.stop()
+        self.one.run("run", "first", "--wait", status=None)
+        self.one.run("set", "step", "--node", "one")
+        self.one.run("emit", "go", "--expires", "5s")
+        self.one.run("set", "event", "--node", "w")
+        self.two.start()
+        for name in "step", "event":
+            fleet.wait_until(lambda: self.one.ended(name, "missed"), 120, f"{name} is recorded")
+
+    def test_a_move_misses_no_run_that_the_former_node_did_not_owe(self):
+        self.one.add("each", "--spread", "all", "--", "true")
+        self.one.add("last", "--after", "each", "--node", "one", "--", "true")
+        steps = [f"step{number}" for number in range(8)]  # so that each peer is the first replica of some
+        for step in steps:
+            self.one.add(step, "--after", "each", "--spread", "all", "--node", "two", "--", "true")
+        self.one.run("run", "each", "--on", "one")
+        fleet.wait_until(lambda: self.one.ended("last", "ok"), 60, "the run has its summary")
+        for step in steps:
+            self.one.run("set", step, "--node", "typo")
+        self.one.run("run", "each", "--chain", status=fleet.FAILED)
+        self.assertEqual(len(self.one.ended(None, "missed")), len(steps))
+
+    def test_a_node_that_is_added_between_the_inputs_of_a_join_runs_it(self):
+        gate = pathlib.Path(self.fleet.path("gate"))
+        self.one.add("slow", "--after", "first", "--shell", f"until [ -e {gate} ]; do sleep 0.1; done")
+        for name, label in ("edited", "site=a"), ("labelled", "tier=x"):
+            self.one.add(name, "--after", "first", "--after", "slow", "--spread", "all", "--where", label, "--", "true")
+        self.one.run("label", "one", "tier=x")
+        self.one.run("run", "first", "--wait")
+        self.one.run("set", "edited", "--unset", "where")
+        self.one.run("label", "two", "tier=x")
+        gate.touch()
+        for name in "edited", "labelled":
+            fleet.wait_until(lambda: [row for row in self.one.ended(name, "ok") if len(row.get("tasks", ())) == 2], 60, f"{name} has run on both")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
