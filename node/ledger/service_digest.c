@@ -15,7 +15,7 @@ struct hash service_digest(const struct definition *definition)
     process.stages = (struct spread){0};
     process.rolls_back = false;
     process.settle_count = process.replaced_count = process.need_count = process.blackout_count = 0;
-    process.where.count = process.not_node_count = 0;
+    process.where.count = process.not_node_count = process.selection_count = 0;
     process.node[0] = process.prefer[0] = '\0';
     process.workers = DEFINITION_WORKERS_NO;
     process.when = (struct conditions){0};

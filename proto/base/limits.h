@@ -52,7 +52,8 @@ enum {
     LIMIT_JOB_SECRET_COUNT_MAX = 16, // secrets that one job uses
     LIMIT_NEED_COUNT_MAX = 16,
     LIMIT_SETTLED_COUNT_MAX = 16,
-    LIMIT_REPLACED_COUNT_MAX = 8, // earlier versions of a job whose runs may still finish
+    LIMIT_SELECTION_COUNT_MAX = 8, // earlier node selections that a job lists
+    LIMIT_REPLACED_COUNT_MAX = 8,  // earlier versions of a job whose runs may still finish
     LIMIT_LIFTED_PAUSE_COUNT_MAX = 64,
     LIMIT_OPEN_PAUSE_COUNT_MAX = 16,
     LIMIT_TARGET_COUNT_MAX = 256,

@@ -8,6 +8,7 @@
 #include "proto/record/features.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/job_outline.h"
+#include "proto/record/node_selection.h"
 #include "proto/record/parameters.h"
 #include "proto/record/shebang.h"
 #include "proto/record/step_values.h"
@@ -548,6 +549,8 @@ static const struct codec_field FIELDS[] = {
     CODEC_STAMP(200, struct definition, nodes_since),
     CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
                 LIMIT_NAME_SIZE_MAX),
+    CODEC_PARTS(201, struct definition, selections, selection_count, LIMIT_SELECTION_COUNT_MAX,
+                struct definition_selection, &node_selection_record),
     CODEC_STAMP(152, struct definition, retry_since),
     CODEC_STAMP(860, struct definition, release),
     CODEC_ID_OR_ZERO(1500, struct definition, fallback),
@@ -646,6 +649,8 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->stamp = of->stamp;
     definition->edited_from = of->edited_from;
     definition->nodes_since = of->nodes_since;
+    definition->selections = of->selections;
+    definition->selection_count = of->selection_count;
     definition->settles = of->settles;
     definition->settle_count = of->settle_count;
     definition->replaced = of->replaced;

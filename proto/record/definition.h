@@ -209,6 +209,15 @@ struct definition_replaced { // an earlier version of a job
     int64_t until_ms; // wall time of the edit that replaced it
 };
 
+struct definition_selection { // an earlier choice of a job's nodes; the members are those of a definition
+    uint64_t since;           // its `nodes_since`
+    struct labels where;
+    char node[NAME_SIZE];
+    const char *const *not_nodes;
+    size_t not_node_count;
+    enum definition_workers workers;
+};
+
 enum { DEFINITION_PATH_COUNT_MAX = 64 };
 
 struct definition_files {        // a job with any of these needs FEATURES_FILES, which the encoder lists
@@ -239,6 +248,9 @@ struct definition {
     // The earlier versions under which runs that were already due may finish, newest first
     const struct definition_replaced *replaced;
     size_t replaced_count;
+    // Of a `spread: all` job: the selections before `nodes_since`, newest first (node_selection.h)
+    const struct definition_selection *selections;
+    size_t selection_count;
     uint64_t nodes_since;      // timestamp of the last edit that changed which nodes are selected, or 0
     uint64_t schedule_version; // version of the schedule: 1 for a new job, increased by each schedule change
     uint64_t since;            // timestamp from which this version of the schedule applies

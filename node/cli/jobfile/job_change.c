@@ -4,6 +4,7 @@
 #include "node/cli/output/print.h"
 #include "node/ledger/service_digest.h"
 #include "proto/local/control_protocol.h"
+#include "proto/record/node_selection.h"
 
 #include <string.h>
 
@@ -56,6 +57,7 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->edited_from = (struct hash){0};
     definition->replaced_count = 0;
     definition->nodes_since = 0;
+    definition->selection_count = 0;
     definition->schedule_version = 1;
     definition->since = stamp;
     definition->relaxed_since = 0;
@@ -146,16 +148,6 @@ static bool tries_more(const struct definition *definition, const struct definit
            (definition->on_lost == DEFINITION_ON_LOST_RERUN && before->on_lost != DEFINITION_ON_LOST_RERUN);
 }
 
-static bool selects_same_nodes(const struct definition *a, const struct definition *b)
-{
-    bool is_same = strcmp(a->node, b->node) == 0 && a->workers == b->workers &&
-                   a->where.count == b->where.count && labels_cover(&a->where, &b->where) &&
-                   a->not_node_count == b->not_node_count;
-    for (size_t i = 0; is_same && i < a->not_node_count; i++)
-        is_same = strcmp(a->not_nodes[i], b->not_nodes[i]) == 0;
-    return is_same;
-}
-
 void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp)
 {
     const struct definition *before = base->definition;
@@ -174,9 +166,7 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->version = before->version + 1;
     definition->stamp = stamp;
     definition->edited_from = base->id;
-    // The signer of `before` may have postdated it, so no inherited time is later than `stamp`.
-    definition->nodes_since =
-        selects_same_nodes(definition, before) ? MIN_OF(before->nodes_since, stamp) : stamp;
+    node_selection_inherit(definition, before, base->selections);
     definition->settles = base->settles;
     definition->settle_count = base->settle_count;
     definition->replaced = base->replaced;

@@ -37,8 +37,9 @@ struct job_change_base {
     uint32_t failed_count; // nodes on which it has failed
     bool is_paused;
     bool repeats_release; // the edit is rolled out even if it does not change the process
-    struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // filled by job_change_set_next()
-    struct trigger_id trigger_ids[LIMIT_TRIGGER_COUNT_MAX];        // likewise
+    struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX];     // filled by job_change_set_next()
+    struct trigger_id trigger_ids[LIMIT_TRIGGER_COUNT_MAX];            // likewise
+    struct definition_selection selections[LIMIT_SELECTION_COUNT_MAX]; // likewise
 };
 struct control_rollout;
 // Decides what a release after `base` falls back to. `is_doubted` says that it must be neither `base` nor a

@@ -41,6 +41,34 @@ class AddedNodes(fleet_case.FleetCase):
             self.one.run("run", name, "--wait")
         self.assertEqual(len(log.read_text().splitlines()), 5 * len(jobs))
 
+    def test_an_offline_node_that_stays_selected_runs_its_task(self):
+        self.worker.stop()
+        self.one.add("step", "--after", "first", *EVERYWHERE, "--where", "site=b", "--", "true")
+        self.one.add("manual", *EVERYWHERE, "--where", "site=b", "--", "true")
+        self.one.run("run", "manual")
+        self.one.run("run", "first", "--wait", status=None)
+        for name in "step", "manual":
+            for edit in ("--where", "site=typo"), ("--where", "site=b", "--not-node", "one"):
+                self.one.run("set", name, *edit)
+        self.worker.start()
+        for name in "step", "manual":
+            fleet.wait_until(lambda: self.worker.ended(name, "ok"), 60, f"the worker has run {name}")
+
+    def test_a_node_that_is_added_again_repeats_nothing(self):
+        log = pathlib.Path(self.fleet.path("starts"))
+        self.one.add("job", *EVERYWHERE, "--shell", f"echo $KATYDID_NODE >>{log}")
+        self.one.run("run", "job", "--wait")
+        self.one.run("set", "job", "--where", "site=a")
+        fleet.wait_until(lambda: not self.worker.ask("jobs"), 60, "the worker drops the job")
+        self.one.run("run", "job", "--wait")
+        self.one.run("set", "job", "--unset", "where")
+        for number in range(9):  # more than the versions that a definition lists
+            self.one.run("set", "job", "--note", f"edit {number}")
+        self.two.stop()
+        self.two.start()
+        self.one.run("run", "job", "--wait")
+        self.assertEqual(sorted(log.read_text().split()), 3 * ["one"] + 2 * ["two"] + 2 * ["w"])
+
     def test_a_step_that_matches_no_node_is_missed_and_can_be_retried(self):
         self.one.add("step", "--after", "first", *EVERYWHERE, "--where", "site=typo", "--", "true")
         self.one.add("last", "--after", "step", "--", "true")

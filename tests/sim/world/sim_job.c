@@ -4,6 +4,7 @@
 #include "node/core/core_state.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/job_outline.h"
+#include "proto/record/node_selection.h"
 #include "proto/record/transient_job.h"
 #include "tests/sim/world/sim.h"
 #include "tests/sim/world/sim_node.h"
@@ -182,7 +183,6 @@ static void name_nodes(const struct sim_job *job, struct definition *definition)
     snprintf(definition->prefer, sizeof definition->prefer, "%s", job->prefer ? job->prefer : "");
     definition->where = job->where;
     definition->workers = job->workers;
-    definition->nodes_since = (uint64_t)job->nodes_since_ms << 16;
     definition->not_nodes = &job->not_node;
     definition->not_node_count = job->not_node != NULL;
 }
@@ -364,8 +364,12 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
     struct definition before;
-    if (!is_new && !definition_decode(buffer_view(&name->body), &arena, &before) && has_trigger_ids(sim))
-        trigger_ids_inherit(&definition, &before, ids);
+    struct definition_selection selections[LIMIT_SELECTION_COUNT_MAX];
+    if (!is_new && !definition_decode(buffer_view(&name->body), &arena, &before)) {
+        node_selection_inherit(&definition, &before, selections);
+        if (has_trigger_ids(sim))
+            trigger_ids_inherit(&definition, &before, ids);
+    }
     buffer_clear(&name->body);
     definition_encode(&definition, &name->body);
     struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = &record.envelope};

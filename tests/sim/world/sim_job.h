@@ -55,8 +55,7 @@ struct sim_job {
     const char *not_node, *prefer; // node names, or NULL
     struct labels where;
     enum definition_workers workers;
-    bool lacks_outline;     // signed as by version 1.0
-    int64_t nodes_since_ms; // when an edit last changed which nodes are selected, or 0
+    bool lacks_outline; // signed as by version 1.0
     uint64_t release;
     struct hash fallback;
     struct spread stages;

@@ -13,6 +13,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/replication/replication.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
@@ -167,8 +168,7 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
 {
     const struct completions *store = &sources->completions;
     const int64_t ended_ms = item->result.ended_ms;
-    if (ended_ms < directory_node_joined_ms(node) ||
-        (node->is_attached && !completions_is_final(sources, item)))
+    if (node->is_attached && !completions_is_final(sources, item))
         return false;
     NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job) {
         const struct job *job = store->downstreams[i].job;
@@ -176,7 +176,7 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
             ended_ms > stamp_wall_ms(jobs_since(job, store->downstreams[i].trigger)) &&
             jobs_runs_on(sources->jobs, job, &node->id) &&
             completions_may_go_to(sources->jobs, job, &node->id) &&
-            ended_ms >= directory_node_labelled_ms(node, &jobs_definition(sources->jobs, job)->where) &&
+            task_nodes_include(sources->jobs, job, ended_ms, node) &&
             (!node->is_worker || allowed_workers(sources->jobs, job, ended_ms)))
             return true;
     }

@@ -19,6 +19,7 @@
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/cause_data.h"
 
@@ -204,9 +205,8 @@ int64_t cause_earliest_ms(const struct jobs *jobs, const struct job *job)
 
 bool cause_reaches_node(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
-    return at_ms >= cause_earliest_ms(jobs, job) &&
-           (!job->spec.is_per_node || at_ms >= job->ranking.selected_ms ||
-            run_version_is_stranded(jobs, job, at_ms));
+    return task_nodes_include_self(jobs, job, at_ms) ||
+           (at_ms >= cause_earliest_ms(jobs, job) && task_nodes_are_stranded(jobs, job, at_ms));
 }
 
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,

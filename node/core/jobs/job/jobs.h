@@ -196,7 +196,6 @@ struct job_ranking {
     // the job, its first replica does so. If the job runs on every node, each matching node does so.
     WRITTEN_BY(owner_update, bool, records_skips);
     WRITTEN_BY(owner_update, bool, records_unmatched); // it records per-node runs that no node owes
-    WRITTEN_BY(owner_update, int64_t, selected_ms);    // run_version_selected_ms(), if it runs on every node
 };
 
 // Progress of this node's takeover of the job.

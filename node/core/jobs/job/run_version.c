@@ -477,61 +477,6 @@ bool run_version_init_at(struct run_version *version, const struct jobs *jobs, c
     return version->definition != NULL;
 }
 
-int64_t run_version_selected_ms(const struct jobs *jobs, const struct job *job)
-{
-    const struct definition *current = jobs_definition(jobs, job);
-    const struct directory_node *node = directory_find(&jobs->self->directory, &jobs->self->id);
-    int64_t since_ms = stamp_wall_ms(current->nodes_since);
-    for (size_t i = 0; node && since_ms && i < current->replaced_count; i++) {
-        CLEANUP(run_version_deinit) struct run_version version = {0};
-        if (current->replaced[i].until_ms > since_ms ||
-            !decode(&version, jobs, job, &current->replaced[i].id))
-            continue;
-        const struct directory_node then = directory_node_at(node, since_ms);
-        if (!directory_node_is_selected(&then, &version.replaced))
-            return since_ms;
-        since_ms = stamp_wall_ms(version.replaced.nodes_since);
-    }
-    for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));)
-        if (record->kind == TABLE_RECORD_DEFINITION && record->incarnation == job->incarnation &&
-            stamp_wall_ms(record->stamp) < since_ms)
-            return 0;
-    return fleet_is_attached(jobs->fleet, &jobs->self->id) ? since_ms : 0;
-}
-
-const struct directory_node *run_version_next_node(const struct jobs *jobs, const struct job *job,
-                                                   int64_t at_ms, const struct directory_node *last)
-{
-    CLEANUP(run_version_deinit) struct run_version version = {0};
-    const bool is_edited = at_ms < stamp_wall_ms(jobs_definition(jobs, job)->nodes_since) &&
-                           run_version_init_at(&version, jobs, job, at_ms);
-    while ((last = jobs_next_node(jobs, job, last)) && is_edited) {
-        const struct directory_node then = directory_node_at(last, at_ms);
-        if (directory_node_is_selected(&then, version.definition))
-            break;
-    }
-    return last;
-}
-
-bool run_version_is_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms)
-{
-    const struct self *self = jobs->self;
-    CLEANUP(run_version_deinit) struct run_version version = {0};
-    if (fleet_is_worker(jobs->fleet, &self->id) || !run_version_init_at(&version, jobs, job, at_ms))
-        return false;
-    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
-        const struct directory_node then = directory_node_at(node, at_ms);
-        if (!directory_node_is_selected(&then, version.definition))
-            continue;
-        const struct contact_span span = contact_history_get(jobs->fleet, &node->id);
-        if (!fleet_is_offline(jobs->fleet, &node->id) || span.is_assumed ||
-            (int64_t)self->now_ms - span.until_ms <= self->wall_ms - at_ms ||
-            jobs_runs_on(jobs, job, &node->id))
-            return false;
-    }
-    return true;
-}
-
 bool run_version_is_overtaken(const struct jobs *jobs, const struct job *job,
                               const struct run_request *request)
 {

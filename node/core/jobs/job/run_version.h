@@ -80,15 +80,6 @@ bool run_version_init_charged(struct run_version *version, const struct jobs *jo
 // record is unknown. Call run_version_deinit() in either case.
 bool run_version_init_at(struct run_version *version, const struct jobs *jobs, const struct job *job,
                          int64_t at_ms);
-// Returns the wall time of the edit that added this node to the job's nodes, or 0 if there is no sign of one.
-// An attached worker is not sent the versions that exclude it, so for it the lack of any older one is a sign.
-int64_t run_version_selected_ms(const struct jobs *jobs, const struct job *job);
-// Like jobs_next_node(), but omits the nodes that an edit has added after wall time `at_ms`.
-const struct directory_node *run_version_next_node(const struct jobs *jobs, const struct job *job,
-                                                   int64_t at_ms, const struct directory_node *last);
-// Returns true if every node that the job selected at wall time `at_ms` has been offline since before then,
-// and is no longer selected. Returns false on a worker, which does not know all nodes.
-bool run_version_is_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 // Returns true if an edit may have added or removed `--spread all` since the run request became due. The
 // records of the two placements do not exclude each other, so such a request must not start a run any more.
 bool run_version_is_overtaken(const struct jobs *jobs, const struct job *job,

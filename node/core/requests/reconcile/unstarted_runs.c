@@ -23,6 +23,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/core/scheduling/backlog/backlog_review.h"
@@ -106,11 +107,11 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     struct owner_rank rank = {0};
     const bool is_late = is_unseen(ingest, cause.expires_ms);
     cause.is_overtaken |= job->spec.is_per_node && jobs_next_node(ingest->jobs, job, NULL) &&
-                          !run_version_next_node(ingest->jobs, job, cause.at_ms, NULL);
+                          !task_nodes_next(ingest->jobs, job, cause.at_ms, NULL);
     const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;
          !is_late && job->spec.is_per_node &&
-         (node = run_version_next_node(ingest->jobs, job, cause.at_ms, node));) {
+         (node = task_nodes_next(ingest->jobs, job, cause.at_ms, node));) {
         if (!inquiry_was_offline(ingest, &node->id, cause.expires_ms)) {
             count = 0;
             break;

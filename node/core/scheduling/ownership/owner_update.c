@@ -10,7 +10,6 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/owner_view_cache.h"
-#include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/schedule.h"
@@ -119,7 +118,6 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);
-        OWN(&job->ranking, selected_ms) = run_version_selected_ms(takeovers->jobs, job);
         OWN(&job->ranking, records_unmatched) = records_unmatched(takeovers, job);
         own_per_node(takeovers, job);
         OWN(&job->ranking, records_skips) = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);

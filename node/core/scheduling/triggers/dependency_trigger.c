@@ -15,7 +15,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/owner_ranking.h"
-#include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
 #include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/schedule.h"
@@ -188,8 +188,7 @@ static int64_t upload_end_ms(const struct schedule *schedule, const struct job *
 static bool is_owed(const struct schedule *schedule, const struct job *job, int64_t ended_ms)
 {
     return !job->spec.is_per_node ||
-           (backlog_is_responsible(job) &&
-            ended_ms >= MAX_OF(cause_earliest_ms(schedule->jobs, job), job->ranking.selected_ms));
+           (backlog_is_responsible(job) && task_nodes_include_self(schedule->jobs, job, ended_ms));
 }
 
 // Records the whole run as missed if no node owes a task in it, and none has a record. The run cannot wait,
@@ -199,8 +198,8 @@ static void miss_if_unmatched(struct schedule *schedule, const struct job *job,
                               const struct backlog_row *task, const struct completions_item *last)
 {
     const int64_t ended_ms = last->result.ended_ms;
-    if (!job->ranking.records_unmatched || run_version_next_node(schedule->jobs, job, ended_ms, NULL) ||
-        (completions_is_per_node(last) && !run_version_is_stranded(schedule->jobs, job, ended_ms)))
+    if (!job->ranking.records_unmatched || task_nodes_next(schedule->jobs, job, ended_ms, NULL) ||
+        (completions_is_per_node(last) && !task_nodes_are_stranded(schedule->jobs, job, ended_ms)))
         return;
     const struct reason reason =
         jobs_next_node(schedule->jobs, job, NULL)

@@ -238,7 +238,6 @@ static void honest_returning_node_is_not_accused(void **state)
         if (i & 2)
             sim_node_power_cut(sim->nodes[2]);
         job.node = "n1";
-        job.nodes_since_ms = sim_wall_ms(sim);
         if (i & 4)
             scenario_delete(sim->nodes[0], "job");
         else

@@ -448,7 +448,6 @@ static void test_former_worker_of_a_job_cannot_end_its_history(void **state)
     sim_run(sim, SECONDS(10));
     assert_true(believes_omission(peer, worker));
     job.node = "n1";
-    job.nodes_since_ms = sim_wall_ms(sim);
     scenario_define(peer, &job);
     sim_run(sim, SECONDS(10));
     sim_node_power_cut(peer);

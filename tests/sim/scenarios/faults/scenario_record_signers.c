@@ -229,7 +229,6 @@ static void moved_job_repeats_nothing_and_keeps_its_history(void **state)
     scenario_define(sim->nodes[0], &job);
     scenario_until(sim, "2026-09-22 10:05:10");
     job.node = "n3";
-    job.nodes_since_ms = sim_wall_ms(sim);
     scenario_define(sim->nodes[0], &job);
     sim_node_switch_on(sim->nodes[2]);
     scenario_until(sim, "2026-09-22 10:10:30");

@@ -140,8 +140,7 @@ static void worker_sees_nothing_of_other_nodes_work(void **state)
     define(sim, (struct sim_job){.name = "down", .node = "n4", .waits = &after});
     define(sim, (struct sim_job){.name = "moves", .node = "n4"});
     scenario_until(sim, "2026-09-22 10:01:10");
-    define(sim, (struct sim_job){
-                    .name = "moves", .node = "n6", .nodes_since_ms = sim_wall_ms(sim), .work = {MARKER}});
+    define(sim, (struct sim_job){.name = "moves", .node = "n6", .work = {MARKER}});
     emit(sim->nodes[1], false, "hidden");
     scenario_run_now(sim->nodes[2], "hidden-all");
     for (size_t i = 0; i < PEER_COUNT; i++) {
@@ -204,7 +203,6 @@ static void labels_selectors_and_roles_bring_and_remove_jobs(void **state)
     for (size_t step = 0; step < 8; step++) {
         const bool is_selected = step % 2 == 0, is_worker = step != 2;
         job.where.items = is_selected ? &NUMBER_4 : &SITE;
-        job.nodes_since_ms = sim_wall_ms(sim);
         if (step < 4)
             scenario_relabel(sim->nodes[0], node, is_worker, is_selected ? SITE : NUMBER_4);
         else
@@ -233,7 +231,7 @@ static void peer_that_missed_a_deleted_version_blames_no_worker(void **state)
     define(sim, (struct sim_job){.name = "job", .node = "n4"});
     sim_run(sim, SECONDS(5));
     sim_node_power_cut(sim->nodes[1]);
-    define(sim, (struct sim_job){.name = "job", .node = "n5", .nodes_since_ms = sim_wall_ms(sim)});
+    define(sim, (struct sim_job){.name = "job", .node = "n5"});
     sim_run(sim, MINUTES(1));
     assert_int_equal(starts_on(sim, "job", 4), 1);
     scenario_delete(sim->nodes[0], "job");
@@ -250,10 +248,7 @@ static void peer_that_missed_an_edit_and_the_deletion_invents_no_due_times(void 
     define(sim, (struct sim_job){.name = "job", .node = "n2"});
     sim_run(sim, SECONDS(5));
     sim_node_power_cut(sim->nodes[1]);
-    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
-                                                     .node = "n1",
-                                                     .every_ms = HOURS(1),
-                                                     .nodes_since_ms = sim_wall_ms(sim)});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job", .node = "n1", .every_ms = HOURS(1)});
     sim_run(sim, MINUTES(2));
     scenario_delete(sim->nodes[0], "job");
     sim_node_switch_on(sim->nodes[1]);
@@ -272,7 +267,7 @@ static void withdrawal_lasts_and_loses_no_history(void **state)
     sim_net_isolate(sim, SPY);
     scenario_until(sim, "2026-09-22 10:03:10");
     sim_node_kill_network(node); // its results are now on its disk only
-    define(sim, (struct sim_job){.name = "own", .node = "n1", .nodes_since_ms = sim_wall_ms(sim)});
+    define(sim, (struct sim_job){.name = "own", .node = "n1"});
     sim_run(sim, SECONDS(10));
     sim_net_heal_all(sim);
     while (!sim_inspect_records(node, "main/own").is_withdrawn)
@@ -478,7 +473,6 @@ static void upstream_run_outlasts_its_version(void **state)
         define(sim, job);
         sim_run(sim, SECONDS(10));
         job.node = moves[i][1];
-        job.nodes_since_ms = sim_wall_ms(sim);
         if (job.node)
             define(sim, job);
         else
@@ -520,7 +514,6 @@ static void moving_a_job_to_a_worker_repeats_no_run(void **state)
         scenario_run_now(sim->nodes[0], "a");
         sim_run(sim, SECONDS(10));
         job.node = "n4";
-        job.nodes_since_ms = sim_wall_ms(sim);
         define(sim, job);
         sim_run(sim, SECONDS(30));
         if (dies)
@@ -590,7 +583,6 @@ static void do_something(struct sim *sim)
     job.name = names[sim_random(sim, COUNT_OF(names))];
     const struct sim_name *known = sim_jobs_find(sim, job.name);
     const bool exists = known && !known->is_deleted;
-    job.nodes_since_ms = exists ? sim_wall_ms(sim) : 0;
     const uint64_t choice = sim_random(sim, 10);
     if (choice < 2)
         (node->is_on ? sim_node_power_cut : sim_node_switch_on)(node);

@@ -254,7 +254,6 @@ static void edits_move_a_job_between_workers_and_peers(void **state)
         const size_t before = starts_on(sim, "moves", 1U << nodes[i]);
         job.name = "moves";
         job.every_ms = MINUTES(1);
-        job.nodes_since_ms = i ? sim_wall_ms(sim) : 0;
         define(sim, job);
         sim_run(sim, MINUTES(1));
         assert_int_equal(starts_on(sim, "moves", 1U << nodes[i]), before + 1);
@@ -547,7 +546,7 @@ static void newly_pinned_worker_repeats_nothing(void **state)
     struct sim *sim = begin(10);
     define_up(sim);
     for (size_t i = 0; i < COUNT_OF(nodes); i++) {
-        const struct sim_job job = {.node = nodes[i], .nodes_since_ms = i ? sim_wall_ms(sim) : 0};
+        const struct sim_job job = {.node = nodes[i]};
         scenario_partition(sim, PEERS,
                            WORKERS); // until every peer has the edits, so that none ignores the worker
         define_triggered(sim, job);

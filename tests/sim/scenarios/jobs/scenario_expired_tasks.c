@@ -52,7 +52,6 @@ static void paced_event_is_not_missed_within_the_throttle(void **state)
         emit(sim, "go", SECONDS(5));
         sim_run(sim, MINUTES(2));
         job.node = NULL;
-        job.nodes_since_ms = sim_wall_ms(sim);
         if (!is_alone)
             scenario_define(sim->nodes[0], &job);
         sim_node_kill(sim->nodes[2]);
@@ -151,7 +150,6 @@ static void event_for_an_offline_worker_is_missed(void **state)
             sim_node_kill(sim->nodes[fate == HAS_RUN ? 2 : 3]);
         if (fate == EDITED) {
             job.not_node = "n4";
-            job.nodes_since_ms = sim_wall_ms(sim);
             scenario_define(peer, &job);
         }
         if (fate == CANCELLED)
@@ -306,7 +304,6 @@ static void request_for_an_excluded_node_is_missed(void **state)
         else
             emit(sim, "go", MINUTES(5));
         job.node = "n1";
-        job.nodes_since_ms = sim_wall_ms(sim);
         scenario_define(sim->nodes[0], &job);
         bring_back_after(sim, MINUTES(1));
         sim_run(sim, MINUTES(9));

@@ -381,7 +381,6 @@ static void absent_node_outlasts_an_edit_of_the_selector(void **state)
         emit(sim, "go", SECONDS(5));
         sim_run(sim, SECONDS(10));
         edited.node = stays_selected ? "n3" : "n1";
-        edited.nodes_since_ms = sim_wall_ms(sim);
         scenario_define(sim->nodes[0], &edited);
         bring_back_after(sim, MINUTES(70));
         const struct report report = ask(sim->nodes[0], CONTROL_RUNS);

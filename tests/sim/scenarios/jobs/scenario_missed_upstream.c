@@ -308,7 +308,6 @@ static void worker_gets_no_result_from_before_it_was_selected(void **state)
     emit(sim, "go", MINUTES(1));
     sim_run(sim, MINUTES(61));
     work.workers = DEFINITION_WORKERS_YES;
-    work.nodes_since_ms = sim_wall_ms(sim);
     scenario_define(sim->nodes[0], &work);
     sim_node_switch_on(sim->nodes[3]);
     sim_run(sim, MINUTES(3));

@@ -23,7 +23,6 @@ static void define_dump_without(struct sim *sim, const char *not_node, const cha
                                                      .every_ms = HOURS(24),
                                                      .spread = DEFINITION_SPREAD_ALL,
                                                      .not_node = not_node,
-                                                     .nodes_since_ms = not_node ? sim_wall_ms(sim) : 0,
                                                      .work = {work}});
     sim_run(sim, SECONDS(2));
 }

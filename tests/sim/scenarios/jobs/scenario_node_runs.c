@@ -462,7 +462,6 @@ static void wider_selector_creates_no_past(void **state)
     scenario_define(sim->nodes[0], &dump);
     scenario_until(sim, "2026-09-22 10:22:00");
     dump.where.count = 0;
-    dump.nodes_since_ms = sim_wall_ms(sim);
     scenario_define(sim->nodes[0], &dump);
     assert_no_past(sim, 2);
     scenario_until(sim, "2026-09-22 10:31:00");

@@ -1,0 +1,68 @@
+#include "node/core/jobs/job/task_nodes.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
+#include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/jobs.h"
+#include "proto/record/node_selection.h"
+
+// Returns true for a date that must have come from a wrong clock. The change then counts from the start.
+static bool is_postdated(const struct jobs *jobs, int64_t at_ms)
+{
+    return at_ms > jobs->self->wall_ms + CLOCK_AHEAD_MS;
+}
+
+static bool find_selection(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                           struct definition *ret)
+{
+    const struct definition *current = jobs_definition(jobs, job);
+    return node_selection_at(
+        current, is_postdated(jobs, stamp_wall_ms(current->nodes_since)) ? INT64_MAX : at_ms, ret);
+}
+
+bool task_nodes_include(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                        const struct directory_node *node)
+{
+    const int64_t joined_ms = directory_node_joined_ms(node);
+    const struct directory_node then =
+        is_postdated(jobs, node->edited_ms) ? *node : directory_node_at(node, at_ms);
+    struct definition selection;
+    return (at_ms >= joined_ms || is_postdated(jobs, joined_ms)) &&
+           find_selection(jobs, job, at_ms, &selection) && directory_node_is_selected(&then, &selection);
+}
+
+bool task_nodes_include_self(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    const struct directory_node *node =
+        job->spec.is_per_node ? directory_find(&jobs->self->directory, &jobs->self->id) : NULL;
+    return !node || task_nodes_include(jobs, job, at_ms, node);
+}
+
+const struct directory_node *task_nodes_next(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                                             const struct directory_node *last)
+{
+    do
+        last = jobs_next_node(jobs, job, last);
+    while (last && !task_nodes_include(jobs, job, at_ms, last));
+    return last;
+}
+
+bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    const struct self *self = jobs->self;
+    struct definition selection;
+    if (fleet_is_worker(jobs->fleet, &self->id) || !find_selection(jobs, job, at_ms, &selection))
+        return false;
+    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
+        if (!task_nodes_include(jobs, job, at_ms, node))
+            continue;
+        const struct contact_span span = contact_history_get(jobs->fleet, &node->id);
+        if (!fleet_is_offline(jobs->fleet, &node->id) || span.is_assumed ||
+            (int64_t)self->now_ms - span.until_ms <= self->wall_ms - at_ms ||
+            jobs_runs_on(jobs, job, &node->id))
+            return false;
+    }
+    return true;
+}

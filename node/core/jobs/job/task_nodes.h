@@ -1,0 +1,29 @@
+// task_nodes.h - the nodes that owe a task in a run of a `spread: all` job.
+//
+// They are the nodes that the job selected when the event, run request or upstream result arose, and that it
+// still selects. The answer depends only on signed records, so a node and the job's replicas agree on it.
+// All times are wall times in ms, and the job must have a definition.
+#ifndef NODE_CORE_JOBS_JOB_TASK_NODES_H
+#define NODE_CORE_JOBS_JOB_TASK_NODES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct directory_node;
+struct job;
+struct jobs;
+
+// Returns true if `node` had joined by `at_ms`, and the job's selection of that time matches the labels that
+// the node had then.
+bool task_nodes_include(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                        const struct directory_node *node);
+// The same for this node. Returns true for a job that does not run on every node.
+bool task_nodes_include_self(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Like jobs_next_node(), but omits the nodes that were added after `at_ms`.
+const struct directory_node *task_nodes_next(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                                             const struct directory_node *last);
+// Returns true if every node that the job selected at `at_ms` has been offline since before then, and is no
+// longer selected. Returns false on a worker, which does not know all nodes.
+bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+
+#endif
