@@ -287,14 +287,15 @@ bool health_is_node_offline(const struct schedule *schedule, const struct job *j
 }
 
 // Adds the failures that offline nodes cannot report themselves. Only a replica does so, because any other
-// node may have missed a later success.
+// node may have missed a later success. A service that has recovered writes no result, so its failures say
+// nothing about the node's last state.
 static void check_offline_nodes(const struct schedule *schedule, const struct job *job,
                                 enum health_audience audience, struct health_check *ret)
 {
     struct health_summary *summary = &ret->summary;
     const struct job_node_outcomes *latest = NULL;
     size_t count = 0;
-    for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
+    for (size_t i = 0; !job->spec.is_service && i < outcomes_of(job)->node_count; i++) {
         const struct job_node_outcomes *each = &outcomes_of(job)->nodes[i];
         const struct directory_node *node = each->failure.due_ms > each->good_ms
                                                 ? directory_find(&schedule->self->directory, &each->node)

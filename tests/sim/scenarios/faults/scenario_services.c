@@ -481,6 +481,27 @@ static void an_edit_passes_nodes_without_a_copy_unless_it_failed_there(void **st
     scenario_end(sim);
 }
 
+static void an_old_crash_is_no_problem_when_its_node_goes_offline(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    struct sim_job job = service("vpn");
+    job.spread = DEFINITION_SPREAD_ALL;
+    job.work[0] = "exit=1";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, 20000);
+    job.work[0] = "for=4000000000";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, 600000);
+    assert_int_equal(copies_of(sim, "vpn").count, 7);
+    assert_int_equal(status_at(sim->nodes[0]).bad_count, 0);
+    sim_node_kill(sim->nodes[5]);
+    sim_run(sim, 120000);
+    for (size_t i = 0; i < 5; i++)
+        assert_int_equal(status_at(sim->nodes[i]).bad_count, 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -497,6 +518,7 @@ int main(void)
         cmocka_unit_test(a_service_outlasts_its_definition_and_its_network_process),
         cmocka_unit_test(a_job_that_becomes_a_service_obeys_a_pause),
         cmocka_unit_test(an_edit_passes_nodes_without_a_copy_unless_it_failed_there),
+        cmocka_unit_test(an_old_crash_is_no_problem_when_its_node_goes_offline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
