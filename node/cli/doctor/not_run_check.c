@@ -120,7 +120,8 @@ static enum obstacle obstacle_of(const struct control_run *row)
         return row->status == LEDGER_DENIED ? DENIED : BLOCKED;
     const enum reason_class class = reason_class(row->reason);
     if (row->status == LEDGER_MISSED)
-        return class == REASON_CLASS_NO_NODE ? ALL_OFF : MISSED;
+        return class == REASON_CLASS_NO_NODE && reason_code(row->reason) != REASON_NO_ELIGIBLE_NODE ? ALL_OFF
+                                                                                                    : MISSED;
     if (class == REASON_CLASS_PAUSED || class == REASON_CLASS_SELF_PAUSED)
         return PAUSED;
     return class == REASON_CLASS_BUSY ? BUSY : class == REASON_CLASS_BLACKOUT ? BLACKOUT : SKIPPED;

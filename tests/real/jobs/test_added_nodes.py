@@ -16,6 +16,12 @@ class AddedNodes(fleet_case.FleetCase):
         self.one.run("label", "one", "site=a")
         self.one.add("first", "--node", "one", "--", "true")
 
+    def await_drop(self):
+        fleet.wait_until(lambda: self.one.job_findings() == ["finding_requests_dropped"], 30, "status names the drop")
+
+    def await_no_problem(self):
+        fleet.wait_until(lambda: self.one.run("status", status=None).returncode == 0, 30, "status has no problem")
+
     def test_an_edit_repeats_no_earlier_cause(self):
         log = pathlib.Path(self.fleet.path("starts"))
         log.touch()
@@ -75,8 +81,21 @@ class AddedNodes(fleet_case.FleetCase):
         self.assertIn("no eligible node", self.one.run("run", "step", status=fleet.FAILED).stderr)
         self.assertIn("step: missed: no eligible node", self.one.run("run", "first", "--chain", status=fleet.FAILED).stdout)
         self.one.run("set", "step", "--where", "site=b")
+        self.await_drop()
+        self.assertIn("no node has site=typo", self.one.run("doctor", "step", status=fleet.FAILED).stdout)
         self.one.run("retry", "first", "--chain")
         self.assertEqual(len(self.one.ended("last", "ok")), 1)
+        self.await_no_problem()
+
+    @suite.slow
+    def test_an_event_that_matches_no_node_is_missed_and_can_be_retried(self):
+        self.one.add("job", "--event", "go", *EVERYWHERE, "--where", "site=typo", "--", "true")
+        self.one.run("emit", "go", "--expires", "2s")
+        fleet.wait_until(lambda: self.one.ended("job", "missed"), 180, "the event is recorded")
+        self.one.run("set", "job", "--where", "site=b")
+        self.await_drop()
+        self.one.run("retry", "job", "--wait")
+        self.await_no_problem()
 
     @suite.slow
     def test_a_step_that_is_moved_off_its_offline_node_is_missed(self):

@@ -6,7 +6,6 @@
 #include "node/calendar/due_times.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
-#include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/executor_placement.h"
 #include "node/core/jobs/job/jobs.h"

@@ -183,11 +183,28 @@ static bool is_of_request(const struct jobs *jobs, const struct job *job, const 
            (root.time_ms && !ledger_root_is_calendar(&root) && hash_equal(&root.cause, &key.cause));
 }
 
-// Returns the request that the row is about. That of a `katydid retry` is its root.
+static bool is_of_per_node_step(const struct jobs *jobs, const struct job *job, const struct event_row *row)
+{
+    const struct attempts_key key = attempts_key_of(row_occurrence(row), 0);
+    return job->spec.is_per_node && job->spec.has_dependencies &&
+           run_kind_of(row_occurrence(row)) == RUN_EVENT &&
+           run_version_trigger_kind(jobs, job, &key) == DEFINITION_AFTER;
+}
+
+// Returns true if the row is about a whole run of such a step. No node has a task in it, so none reports it
+// in the job's health.
+static bool is_of_unmatched_step(const struct jobs *jobs, const struct job *job, const struct event_row *row)
+{
+    return row->kind == EVENT_ROW_SKIP && run_target_of(&row_occurrence(row)->target) == RUN_ANY_NODE &&
+           is_of_per_node_step(jobs, job, row);
+}
+
+// Returns the request that the row is about. That of a `katydid retry` or a step is its root.
 static struct request request_of(const struct jobs *jobs, const struct job *job, const struct event_row *row)
 {
     const struct ledger_occurrence *run = row_occurrence(row);
-    return (struct request){.cause = run_kind_of(run) == RUN_MANUAL ? row_root(row).cause : run->cause,
+    const bool is_indirect = run_kind_of(run) == RUN_MANUAL || is_of_per_node_step(jobs, job, row);
+    return (struct request){.cause = is_indirect ? row_root(row).cause : run->cause,
                             .target = run->target,
                             .at_ms = MIN_OF(row_written_ms(row), jobs->self->wall_ms),
                             .is_settled = is_completed(job, row)};
@@ -229,7 +246,9 @@ void lost_add_row(struct jobs *jobs, const struct event_row *row)
         return;
     switch (run_kind_of(row_occurrence(row))) {
     case RUN_EVENT: // another record of the run may have arrived earlier, and have a better outcome
-        if (is_drop(jobs, job, row) && is_of_request(jobs, job, row) && add(jobs, job, request))
+        if (is_drop(jobs, job, row) &&
+            (is_of_request(jobs, job, row) || is_of_unmatched_step(jobs, job, row)) &&
+            add(jobs, job, request))
             disk_read_start(
                 jobs->self,
                 &(struct effect_query){.kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = request.cause},

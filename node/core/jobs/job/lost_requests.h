@@ -4,6 +4,8 @@
 // that. Unlike a missed due time, it is not made up for by a later run. It is reported until it is retried or
 // dismissed, and at most for LIMIT_EVENT_MS_MAX, which is how long a cancellation is kept.
 //
+// The same goes for an upstream result that no node of a per-node job owes a task for (task_nodes.h).
+//
 // Each replica derives the list from the ledger, and stores it, because the records may be pruned sooner.
 #ifndef NODE_CORE_JOBS_JOB_LOST_REQUESTS_H
 #define NODE_CORE_JOBS_JOB_LOST_REQUESTS_H

@@ -6,6 +6,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/owner_ranking.h"
 #include "proto/record/node_selection.h"
 
 // Returns true for a date that must have come from a wrong clock. The change then counts from the start.
@@ -18,8 +19,8 @@ static bool find_selection(const struct jobs *jobs, const struct job *job, int64
                            struct definition *ret)
 {
     const struct definition *current = jobs_definition(jobs, job);
-    return node_selection_at(
-        current, is_postdated(jobs, stamp_wall_ms(current->nodes_since)) ? INT64_MAX : at_ms, ret);
+    const int64_t edited_ms = stamp_wall_ms(MIN_OF(current->nodes_since, current->stamp));
+    return node_selection_at(current, is_postdated(jobs, edited_ms) ? INT64_MAX : at_ms, ret);
 }
 
 bool task_nodes_include(const struct jobs *jobs, const struct job *job, int64_t at_ms,
@@ -65,4 +66,11 @@ bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int
             return false;
     }
     return true;
+}
+
+struct reason task_nodes_explain(const struct jobs *jobs, const struct job *job)
+{
+    return job->spec.is_per_node && !jobs_next_node(jobs, job, NULL)
+               ? reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(jobs, job).packed)
+               : reason_make(REASON_VERSION_UNUSABLE);
 }

@@ -6,6 +6,8 @@
 #ifndef NODE_CORE_JOBS_JOB_TASK_NODES_H
 #define NODE_CORE_JOBS_JOB_TASK_NODES_H
 
+#include "proto/reason/reason.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -25,5 +27,7 @@ const struct directory_node *task_nodes_next(const struct jobs *jobs, const stru
 // Returns true if every node that the job selected at `at_ms` has been offline since before then, and is no
 // longer selected. Returns false on a worker, which does not know all nodes.
 bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Returns the reason for a run that is left without tasks: the job matches no node, or has been edited.
+struct reason task_nodes_explain(const struct jobs *jobs, const struct job *job);
 
 #endif

@@ -91,10 +91,9 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
         return;
     if (fleet_is_worker(ingest->fleet, &ingest->self->id))
         cause.condition = INQUIRY_IF_NOT_HERE;
-    inquiry_open_cause(ingest->self, &run, &cause,
-                       expired->is_overtaken ? REASON_CONST(VERSION_UNUSABLE)
-                                             : REASON_CONST(EXPIRED_WHILE_OFFLINE),
-                       take_turn(pass, job, &cause));
+    const struct reason reason = expired->is_overtaken ? task_nodes_explain(ingest->jobs, job)
+                                                       : reason_make(REASON_EXPIRED_WHILE_OFFLINE);
+    inquiry_open_cause(ingest->self, &run, &cause, reason.packed, take_turn(pass, job, &cause));
 }
 
 // Opens the inquiries for which this peer is responsible. If all nodes of a per-node job were offline, they
@@ -106,8 +105,7 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     size_t count = 0, capacity = 0;
     struct owner_rank rank = {0};
     const bool is_late = is_unseen(ingest, cause.expires_ms);
-    cause.is_overtaken |= job->spec.is_per_node && jobs_next_node(ingest->jobs, job, NULL) &&
-                          !task_nodes_next(ingest->jobs, job, cause.at_ms, NULL);
+    cause.is_overtaken |= job->spec.is_per_node && !task_nodes_next(ingest->jobs, job, cause.at_ms, NULL);
     const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;
          !is_late && job->spec.is_per_node &&

@@ -14,7 +14,6 @@
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/low_water_mark.h"
-#include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/task_nodes.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
 #include "node/core/scheduling/backlog/backlog_review.h"
@@ -201,10 +200,7 @@ static void miss_if_unmatched(struct schedule *schedule, const struct job *job,
     if (!job->ranking.records_unmatched || task_nodes_next(schedule->jobs, job, ended_ms, NULL) ||
         (completions_is_per_node(last) && !task_nodes_are_stranded(schedule->jobs, job, ended_ms)))
         return;
-    const struct reason reason =
-        jobs_next_node(schedule->jobs, job, NULL)
-            ? reason_make(REASON_VERSION_UNUSABLE)
-            : reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(schedule->jobs, job).packed);
+    const struct reason reason = task_nodes_explain(schedule->jobs, job);
     struct backlog_row run = {.key = task->key, .stamp = task->stamp, .expired = reason.packed};
     run.key.target = (struct node_id){0};
     backlog_review_unclaimed(schedule, job, &run);

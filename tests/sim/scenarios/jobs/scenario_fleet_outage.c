@@ -134,7 +134,7 @@ static void debounced_burst_that_no_node_could_run_is_missed(void **state)
     scenario_end(sim);
 }
 
-static void event_that_no_node_owed_is_not_missed(void **state)
+static void event_that_matches_no_node_is_missed(void **state)
 {
     (void)state;
     struct sim_job job = EVERYWHERE;
@@ -143,7 +143,7 @@ static void event_that_no_node_owed_is_not_missed(void **state)
     emit(sim, "go", MINUTES(30));
     cut_power(sim, HOURS(2));
     restore_power(sim, 0);
-    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).run_count, 0);
+    assert_one_run(sim, LEDGER_MISSED, 0);
     scenario_end(sim);
 }
 
@@ -318,7 +318,7 @@ int main(void)
         cmocka_unit_test(handled_event_is_not_missed),
         cmocka_unit_test(reboot_during_heartbeats_is_no_miss),
         cmocka_unit_test(debounced_burst_that_no_node_could_run_is_missed),
-        cmocka_unit_test(event_that_no_node_owed_is_not_missed),
+        cmocka_unit_test(event_that_matches_no_node_is_missed),
         cmocka_unit_test(cancelled_event_is_not_missed),
         cmocka_unit_test(each_node_that_held_the_event_has_a_missed_task),
         cmocka_unit_test(task_of_a_paused_job_is_skipped),
