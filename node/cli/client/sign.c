@@ -390,6 +390,20 @@ SIGN(sign_pause, pause, ENVELOPE_PAUSE)
 SIGN(sign_run_request, run_request, ENVELOPE_RUN_REQUEST)
 SIGN(sign_event, event_record, ENVELOPE_EVENT)
 
+// Fails, and empties `body`, if it cannot be signed. A record that another key has padded to the limit grows
+// past it when it is signed again.
+static int check_size(enum envelope_kind kind, const char *namespace_name, const char *name,
+                      struct buffer *body)
+{
+    const size_t size = body->size, size_max = envelope_body_max((uint8_t)kind);
+    if (size <= size_max)
+        return COMMAND_DONE;
+    buffer_deinit(body);
+    return print_failure("%s/%s was not signed: its record would have %zu bytes, and the maximum is %zu; "
+                         "shorten it, or remove it and add it again",
+                         namespace_name, name, size, size_max);
+}
+
 int sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out)
 {
     struct buffer body = {0};
@@ -399,6 +413,7 @@ int sign_secret(const struct signer *signer, struct secret *secret, struct buffe
                                   secret->incarnation, secret->version, secret->stamp);
     secret->authority_number = signer->authority_number;
     secret_encode(secret, &body);
+    RETURN_IF_ERROR(check_size(ENVELOPE_SECRET, secret->namespace_name, secret->name, &body));
     sign_body(signer, ENVELOPE_SECRET, body, out);
     return COMMAND_DONE;
 }
@@ -501,7 +516,12 @@ static int draft_definition(const struct signer *signer, struct definition *defi
                         definition->incarnation, definition->version, definition->stamp);
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
-    return COMMAND_DONE;
+    while (out->size > envelope_body_max(ENVELOPE_DEFINITION) && definition->selection_count) {
+        definition->selection_count--; // the settings matter more than the oldest selections
+        buffer_clear(out);
+        definition_encode(definition, out);
+    }
+    return check_size(ENVELOPE_DEFINITION, definition->namespace_name, definition->name, out);
 }
 
 int sign_definition(const struct signer *signer, struct definition *definition,
