@@ -48,9 +48,22 @@ void node_selection_inherit(struct definition *definition, const struct definiti
         definition->spread == DEFINITION_SPREAD_ALL && before->spread == DEFINITION_SPREAD_ALL ? count : 0;
 }
 
+bool node_selection_is_inherited(const struct definition *definition, const struct definition *before)
+{
+    CLEANUP(buffer_deinit) struct buffer actual = {0}, expected = {0};
+    struct definition_selection selections[LIMIT_SELECTION_COUNT_MAX];
+    struct definition usual = *definition;
+    node_selection_inherit(&usual, before, selections);
+    usual.selection_count = MIN_OF(usual.selection_count, definition->selection_count);
+    definition_encode(definition, &actual);
+    definition_encode(&usual, &expected);
+    return !definition->selection_count || bytes_equal(buffer_view(&actual), buffer_view(&expected));
+}
+
 bool node_selection_at(const struct definition *definition, int64_t at_ms, struct definition *ret)
 {
     *ret = *definition;
+    ret->nodes_since = MIN_OF(definition->nodes_since, definition->stamp);
     for (size_t i = 0; at_ms < (int64_t)(ret->nodes_since >> 16); i++) {
         if (i == definition->selection_count)
             return i < LIMIT_SELECTION_COUNT_MAX;

@@ -14,9 +14,12 @@ extern const struct codec_record node_selection_record; // of a struct definitio
 // point to `selections` and into `before`.
 void node_selection_inherit(struct definition *definition, const struct definition *before,
                             struct definition_selection selections[LIMIT_SELECTION_COUNT_MAX]);
+// Returns true if `definition` lists only what node_selection_inherit() gives it, perhaps without the oldest.
+bool node_selection_is_inherited(const struct definition *definition, const struct definition *before);
 // Sets `*ret` to a copy that borrows from `definition`, with the selection that was in force at wall time
-// `at_ms`. Returns false if that is more than LIMIT_SELECTION_COUNT_MAX selections ago. An edit by 1.1 drops
-// the list, and the oldest known selection then stands for the ones before it, as it does in 1.1.
+// `at_ms`. Returns false if that is more than LIMIT_SELECTION_COUNT_MAX selections ago. Otherwise the oldest
+// listed selection stands for the ones before it, as the current one does in 1.1. An edit by 1.1 drops the
+// list.
 bool node_selection_at(const struct definition *definition, int64_t at_ms, struct definition *ret);
 
 #endif

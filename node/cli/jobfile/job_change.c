@@ -167,6 +167,8 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->stamp = stamp;
     definition->edited_from = base->id;
     node_selection_inherit(definition, before, base->selections);
+    if (base->is_denied) // no review shows the list, which could keep nodes from their waiting tasks
+        definition->selection_count = 0;
     definition->settles = base->settles;
     definition->settle_count = base->settle_count;
     definition->replaced = base->replaced;

@@ -68,6 +68,7 @@ bool job_yaml_can_print(const struct definition *definition)
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition signed_ = *definition, again;
     signed_.incarnation = signed_.version = 1;
+    signed_.selection_count = 0;
     definition_encode(&signed_, &body);
     return body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
            definition_decode(buffer_view(&body), &arena, &again) == 0;

@@ -27,7 +27,8 @@ def tasks(kind):
 
 
 def encode(fields):
-    return b"".join(control.field(*item) for item in sorted(fields.items()))
+    return b"".join(control.field(number, each) for number, value in sorted(fields.items())
+                    for each in (value if isinstance(value, list) else [value]))
 
 
 def digest(data):

@@ -52,6 +52,31 @@ class SilentChanges(fleet_case.FleetCase):
             fields = {1: b"main", 2: forgery.one_off(), 3: 1, 6: os.urandom(32), 7: self.number} | forgery.tasks(kind)
             self.assertIn(b"only from a peer", self.submit([self.sign(PAUSE, fields, 4)[0]])[1])
 
+    def test_made_up_earlier_selections_are_listed(self):
+        self.node.add("each", "--spread", "all", "--", "true")
+        for node in "a", "b":
+            self.node.run("set", "each", "--not-node", node)
+        base = bytes.fromhex(self.node.ask("show", "each")["definition"]["record"])
+        self.define(b"each", {4: 4, 6: base, 9: self.number, 50: 1, 200: self.stamp, 201: forgery.encode({3: b"other"})})
+        marked = ["sets the nodes" in row["detail"] for row in self.node.ask("history", "each")["changes"]]
+        self.assertEqual(marked, [True, False, False, False])
+
+    def define_at_the_limit(self, name, fields):
+        fields = fields | {9: self.number, 31: b"#" * 1000}
+        whole = {1: b"main", 2: name, 3: 1, 4: 1, 5: self.stamp, 7: 1, 8: self.stamp, 21: b"UTC", 32: fleet.LOGIN.encode()} | fields
+        padding = 32768 - len(forgery.encode(whole)) - (201 not in fields)  # a long command needs a longer length
+        self.define(name, fields | {31: b"#" * (1000 + padding)})
+
+    def test_a_record_at_the_size_limit_holds_up_no_revocation_or_edit(self):
+        selection = b"".join(control.field(4, b"n%062d" % number) for number in range(32))
+        selection += b"".join(control.field(2, forgery.encode({1: b"k%062d" % number, 2: b"v" * 63})) for number in range(14))
+        self.define_at_the_limit(b"listed", {50: 1, 201: [selection] * 8})
+        self.node.run("set", "listed", "--note", "mine", "--accept", "all")
+        self.define_at_the_limit(b"padded", {})
+        done = self.node.run("key", "revoke", "guest", "--adopt", "--accept", "all", status=fleet.FAILED)
+        self.assertIn("main/padded was not signed", done.stderr)
+        self.assertIn("is revoked", done.stdout)
+
     def test_a_further_page_of_a_secret_has_its_own_row(self):
         for page in {}, {14: 1, 15: 1}:
             self.put(SECRET, {1: b"main", 2: b"URL", 3: 1, 4: 1, 5: self.first_stamp, 6: self.number, 10: os.urandom(32),

@@ -21,6 +21,7 @@
 #include "node/runner/exec/spawn.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/text.h"
+#include "proto/record/node_selection.h"
 #include "proto/record/parameters.h"
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
@@ -151,7 +152,8 @@ struct lineage { // the earlier versions that an ordinary edit of a base lets st
     struct hash fallback;
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX];
     size_t replaced_count;
-    bool has_same_content; // as the edit
+    bool has_same_content;   // as the edit
+    bool has_its_selections; // the edit lists no earlier selection of nodes but those of the base
 };
 
 // Notes what the YAML omits: a new release of the same command, and each interval that keeps its period but
@@ -190,6 +192,7 @@ static void print_base(const struct change *base, const struct definition *job, 
             job_yaml_print_for_review(&before, name_short_job(base->entry.subject), out);
             print_shifts(job, &before, shifts);
             ret_usual->has_same_content = job_change_is_none(job, &before);
+            ret_usual->has_its_selections = node_selection_is_inherited(job, &before);
             ret_usual->fallback = before.fallback;
             ret_usual->replaced_count = definition_list_replaced(
                 &before, &base->id.hash, stamp_wall_ms(job->stamp), ret_usual->replaced);
@@ -278,7 +281,8 @@ static void print_tasks(const struct task_list *tasks, struct buffer *out)
     }
 }
 
-// Names the older versions that `job` brings back. An edit falls back to its base, or to what that does.
+// Names the older versions and nodes that `job` brings back. An edit falls back to its base, or to what that
+// does.
 static void say_revived(struct change_text *out, const struct definition *job, const struct lineage *usual)
 {
     const bool has_base = usual->replaced_count;
@@ -286,6 +290,9 @@ static void say_revived(struct change_text *out, const struct definition *job, c
     if (!hash_is_zero(&job->fallback) && !hash_equal(&job->fallback, &usual->fallback) &&
         !(has_base && hash_equal(&job->fallback, &job->edited_from)))
         SAY(out, "(falls back to record %s)", print_hex(&job->fallback, 16).text);
+    if (job->selection_count && !usual->has_its_selections)
+        SAY(out, "(sets the nodes of runs due by %s)",
+            time_of(stamp_wall_ms(MIN_OF(job->nodes_since, job->stamp))).text);
     for (size_t i = 0; i < job->replaced_count; i++) {
         const struct definition_replaced *named = &job->replaced[i],
                                          *known =
