@@ -334,14 +334,17 @@ struct directory_node directory_node_at(const struct directory_node *node, int64
 {
     struct directory_node then = *node;
     const struct labels *labels = node->admission ? &node->admission->invite->body.invite.labels : NULL;
-    bool has_changed = false;
+    bool has_changed = false, is_worker = node->admission && has_joined_as_worker(node);
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;
         has_changed = labels && record->body.node.at_ms > at_ms;
         labels = has_changed ? labels : &record->body.node.labels;
+        is_worker = has_changed ? is_worker : record->body.node.is_worker;
     }
-    if (has_changed)
+    if (has_changed) {
         then.labels = *labels;
+        then.is_worker = is_worker;
+    }
     return then;
 }

@@ -77,7 +77,8 @@ int64_t directory_node_joined_ms(const struct directory_node *node);
 // Returns the time in Unix ms since which the node has had all `wanted` labels without interruption, or 0 if
 // it has had them from the start. The node must have them now.
 int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted);
-// Returns a copy that borrows from the node, with the labels that its records give it at Unix time `at_ms`.
+// Returns a copy that borrows from the node, with the labels and role that its records give it at Unix time
+// `at_ms`.
 struct directory_node directory_node_at(const struct directory_node *node, int64_t at_ms);
 // Returns the time in Unix ms until which the node had a name, labels and role that `matches` accepts: 0 if
 // it never had, and INT64_MAX if it has them now or the change is undated.
