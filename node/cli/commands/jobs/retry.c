@@ -164,6 +164,24 @@ static int check_targets(struct repeat *repeat, const char *only)
     return COMMAND_DONE;
 }
 
+// Fails if none of the tasks to repeat is on a node that the job still selects. They would wait until the
+// request expires.
+static int check_selected(struct repeat *repeat)
+{
+    const struct directory_node *node = NULL;
+    if (repeat->target_count)
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+    for (size_t i = 0; i < repeat->target_count; i++) {
+        node = directory_find(&repeat->session.directory, &repeat->targets[i]);
+        if (!node || directory_node_is_selected(node, &repeat->session.view.signed_.definition))
+            return COMMAND_DONE;
+    }
+    return node ? print_failure("%s no longer selects %s, so that task cannot be repeated; select the node "
+                                "again, or start a new run with `katydid run %s`",
+                                repeat->job, node->name, repeat->job)
+                : COMMAND_DONE;
+}
+
 static int find_run(struct repeat *repeat, const char *typed)
 {
     struct client *client = &repeat->session.client;
@@ -432,6 +450,7 @@ int retry_request(const struct command_line *line, struct repeat *repeat, const 
         request->target_count = repeat->target_count;
     }
     RETURN_IF_ERROR(check_targets(repeat, only));
+    RETURN_IF_ERROR(check_selected(repeat));
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         RETURN_IF_ERROR(warn_of_offline_nodes(repeat));
     if (repeat->has_node_inputs)
