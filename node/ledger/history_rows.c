@@ -383,7 +383,8 @@ static bool may_have_tasks(const struct history_item *row)
 {
     const enum reason_code code = reason_code(row->reason);
     return row->run_count || row->other_count || row->is_derived || code == REASON_EXPIRED_WHILE_OFFLINE ||
-           code == REASON_VERSION_UNUSABLE || code == REASON_NO_ELIGIBLE_NODE;
+           code == REASON_VERSION_UNUSABLE || code == REASON_NO_ELIGIBLE_NODE ||
+           code == REASON_NODES_REPLACED;
 }
 
 void history_sort_by_run(struct history *history)

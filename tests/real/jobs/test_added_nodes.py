@@ -4,6 +4,7 @@ import pathlib
 import fleet
 import fleet_case
 import suite
+import webhook
 
 EVERYWHERE = "--spread", "all", "--workers"
 
@@ -109,6 +110,50 @@ class AddedNodes(fleet_case.FleetCase):
         self.two.start()
         for name in "step", "event":
             fleet.wait_until(lambda: self.one.ended(name, "missed"), 120, f"{name} is recorded")
+
+    def post(self, job):
+        self.assertEqual(webhook.post(self.one.run("hook", "add", job).stdout.strip(), "order 7")[0], 202)
+
+    def test_a_webhook_request_that_matches_no_node_is_missed_and_can_be_retried(self):
+        self.one.add("job", *EVERYWHERE, "--where", "site=typo", "--", "true")
+        self.post("job")
+        fleet.wait_until(lambda: self.one.ended("job", "missed"), 60, "the request is recorded")
+        self.one.run("set", "job", "--where", "site=b")
+        self.assertIn("order 7", self.one.run("retry", "job", "--wait").stdout)
+        self.await_no_problem()
+
+    @suite.slow
+    def test_a_label_that_leaves_its_offline_node_ends_what_waited_for_it(self):
+        self.one.run("label", "w", "tier=x")
+        self.one.add("step", "--after", "first", *EVERYWHERE, "--where", "tier=x", "--", "true")
+        self.one.add("hooked", *EVERYWHERE, "--where", "tier=x", "--", "true")
+        self.two.stop()  # so that the node that gets the label is also the first replica
+        self.worker.stop()
+        fleet.wait_until(lambda: [node["name"] for node in self.one.ask("members", status=None)["items"] if node["state"] == "alive"] == ["one"], 90, "both are offline")
+        self.one.run("run", "first", "--wait", status=None)
+        self.post("hooked")
+        self.one.run("label", "one", "tier=x")
+        self.one.run("label", "w", "tier-")
+        self.two.start()
+        self.worker.start()
+        for name in "step", "hooked":
+            rows = fleet.wait_until(lambda: self.one.ended(name, "missed"), 120, f"{name} is recorded")
+            self.assertEqual([row["reason_code"] for row in rows], ["nodes_replaced"])
+
+    def test_a_worker_that_becomes_a_peer_repeats_no_earlier_run(self):
+        log = pathlib.Path(self.fleet.path("starts"))
+        self.one.add("job", "--spread", "all", "--where", "site=b", "--shell", f"echo $KATYDID_NODE >>{log}")
+        self.one.run("run", "job", "--wait")
+        self.one.run("role", "w", "peer")
+        fleet.wait_until(lambda: len(self.worker.ask("jobs")) == 2, 60, "the new peer has the jobs")
+        self.one.run("run", "job", "--wait")
+        self.assertEqual(sorted(log.read_text().split()), ["two", "two", "w"])
+
+    def test_a_retry_on_a_removed_node_is_refused(self):
+        self.one.add("job", "--spread", "all", "--node", "two", "--", "false")
+        self.one.run("run", "job", "--wait", status=fleet.FAILED)
+        self.one.run("set", "job", "--node", "one")
+        self.assertIn("no longer selects two", self.one.run("retry", "job", status=fleet.FAILED).stderr)
 
     def test_a_move_misses_no_run_that_the_former_node_did_not_owe(self):
         self.one.add("each", "--spread", "all", "--", "true")

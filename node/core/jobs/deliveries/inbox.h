@@ -61,6 +61,11 @@ struct inbox {
         uint64_t orphaned_ms;   // monotonic time since which the job takes no such deliveries here, or 0
         struct range_set aging; // `done` as it was at the monotonic time `aging_ms`
         uint64_t aging_ms;
+        // Of an INBOX_BROADCAST: checked for requests that no node owes, since the job's nodes had
+        // `nodes_tag`
+        struct range_set reviewed;
+        uint64_t nodes_tag;
+        enum { INBOX_REVIEW_OPEN, INBOX_REVIEW_READING, INBOX_REVIEW_DONE } review;
         bool is_recovering;  // claimed runs wait for their deliveries, and so do all later ones
         bool was_wanted;     // the job has taken such deliveries here since they were last given up
         bool is_listed;      // the backlog knows of the stored deliveries

@@ -68,9 +68,17 @@ bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int
     return true;
 }
 
+uint64_t task_nodes_tag(const struct jobs *jobs, const struct job *job)
+{
+    uint64_t tag = 0;
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(jobs, job, node));)
+        tag += bytes_load(node->id.b, 8);
+    return tag ? tag ^ jobs_definition(jobs, job)->nodes_since : 0;
+}
+
 struct reason task_nodes_explain(const struct jobs *jobs, const struct job *job)
 {
-    return job->spec.is_per_node && !jobs_next_node(jobs, job, NULL)
+    return !jobs_next_node(jobs, job, NULL)
                ? reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(jobs, job).packed)
-               : reason_make(REASON_VERSION_UNUSABLE);
+               : reason_make(REASON_NODES_REPLACED);
 }

@@ -27,7 +27,9 @@ const struct directory_node *task_nodes_next(const struct jobs *jobs, const stru
 // Returns true if every node that the job selected at `at_ms` has been offline since before then, and is no
 // longer selected. Returns false on a worker, which does not know all nodes.
 bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms);
-// Returns the reason for a run that is left without tasks: the job matches no node, or has been edited.
+// Returns a number that changes with the job's nodes or their selection, and is 0 while there is no node.
+uint64_t task_nodes_tag(const struct jobs *jobs, const struct job *job);
+// Returns the reason for a run that no node owes a task in: the job matches no node, or only other ones.
 struct reason task_nodes_explain(const struct jobs *jobs, const struct job *job);
 
 #endif

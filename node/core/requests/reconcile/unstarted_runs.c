@@ -49,6 +49,7 @@ struct expired {
     struct attempts_key key;
     int64_t at_ms, expires_ms; // wall times of the event or request
     bool is_overtaken;         // by an edit of the placement
+    bool lacks_nodes;          // no node owes a task in it
 };
 
 // Returns true if this node did not see the wall time `expires_ms` pass.
@@ -91,8 +92,10 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
         return;
     if (fleet_is_worker(ingest->fleet, &ingest->self->id))
         cause.condition = INQUIRY_IF_NOT_HERE;
-    const struct reason reason = expired->is_overtaken ? task_nodes_explain(ingest->jobs, job)
-                                                       : reason_make(REASON_EXPIRED_WHILE_OFFLINE);
+    const struct reason reason =
+        expired->lacks_nodes
+            ? task_nodes_explain(ingest->jobs, job)
+            : reason_make(expired->is_overtaken ? REASON_VERSION_UNUSABLE : REASON_EXPIRED_WHILE_OFFLINE);
     inquiry_open_cause(ingest->self, &run, &cause, reason.packed, take_turn(pass, job, &cause));
 }
 
@@ -105,8 +108,9 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     size_t count = 0, capacity = 0;
     struct owner_rank rank = {0};
     const bool is_late = is_unseen(ingest, cause.expires_ms);
-    cause.is_overtaken |= job->spec.is_per_node && !task_nodes_next(ingest->jobs, job, cause.at_ms, NULL);
-    const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
+    cause.lacks_nodes = job->spec.is_per_node && !task_nodes_next(ingest->jobs, job, cause.at_ms, NULL);
+    const bool is_shared =
+        !cause.is_overtaken && !cause.lacks_nodes && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;
          !is_late && job->spec.is_per_node &&
          (node = task_nodes_next(ingest->jobs, job, cause.at_ms, node));) {
@@ -168,7 +172,7 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
     const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
                                   MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
                                   request->not_after_ms,
-                                  run_version_is_overtaken(ingest->jobs, job, request)};
+                                  .is_overtaken = run_version_is_overtaken(ingest->jobs, job, request)};
     if (transient_is_job(name) && is_unseen(ingest, cause.expires_ms)) // `status` lists it without a record
         return;
     if (fleet_is_worker(ingest->fleet, &ingest->self->id) || !(cause.is_overtaken || job->spec.is_per_node)) {
@@ -212,7 +216,8 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
     if (!job || !job->row || !(job->spec.is_per_node || is_late))
         return;
     JOBS_WORK_ON(ingest->jobs, job);
-    struct expired cause = {{.cause = event->id.hash}, stamp_wall_ms(event->stamp), event->expires_ms, false};
+    struct expired cause = {
+        {.cause = event->id.hash}, stamp_wall_ms(event->stamp), .expires_ms = event->expires_ms};
     for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
         cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
         if (!is_due(ingest, job, cause.key.trigger, event))

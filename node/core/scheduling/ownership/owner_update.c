@@ -10,6 +10,7 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/owner_view_cache.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/schedule.h"
@@ -54,7 +55,8 @@ static bool records_unmatched(struct takeovers *takeovers, const struct job *job
 {
     struct owner_rank rank = {0};
     if (job->spec.has_dependencies && job->evidence.replica_ms && fleet_is_settled(takeovers->fleet) &&
-        (jobs_definition(takeovers->jobs, job)->nodes_since || !jobs_next_node(takeovers->jobs, job, NULL)))
+        (jobs_definition(takeovers->jobs, job)->nodes_since ||
+         !task_nodes_next(takeovers->jobs, job, stamp_wall_ms(job->spec.since), NULL)))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     return rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
 }
@@ -119,11 +121,14 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);
         OWN(&job->ranking, records_unmatched) = records_unmatched(takeovers, job);
+        OWN(&job->ranking, nodes_tag) =
+            job->ranking.records_unmatched ? task_nodes_tag(takeovers->jobs, job) + 1 : 0;
         own_per_node(takeovers, job);
         OWN(&job->ranking, records_skips) = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         suspension_update(takeovers->schedule, job);
         if (job->ownership.role != OWNER_STATE_OWNER)
             triggers_list(takeovers->schedule, job);
+        triggers_review_unowed(takeovers->schedule, job);
         schedule_job(takeovers->schedule, job);
         return;
     }

@@ -377,10 +377,10 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
                             : backlog_is_responsible(job) ? job->suspension != NULL
                                                           : job->ranking.records_unmatched;
     uint64_t *seen = is_owner ? &OWN(job, events).upstream_serial : &OWN(job, events).copied_serial;
-    if (job->spec.is_per_node && job->ranking.records_unmatched &&
-        job->events.nodes_since != jobs_definition(schedule->jobs, job)->nodes_since) {
-        OWN(job, events).nodes_since = jobs_definition(schedule->jobs, job)->nodes_since;
-        OWN(job, events).copied_serial = 0; // the edit may have removed the nodes that owe an earlier run
+    if (job->spec.is_per_node && job->events.nodes_tag != job->ranking.nodes_tag) {
+        OWN(job, events).nodes_tag = job->ranking.nodes_tag;
+        // The nodes that owe an earlier run may be gone.
+        OWN(job, events).upstream_serial = OWN(job, events).copied_serial = 0;
     }
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].join)

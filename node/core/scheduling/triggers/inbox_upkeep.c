@@ -11,7 +11,9 @@
 #include "node/core/jobs/deliveries/inbox_sync.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/job/worker_scope.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/triggers/delivery_runs.h"
@@ -28,6 +30,7 @@ static void free_inbox(struct inbox *inbox)
 {
     delivery_runs_deinit(inbox);
     range_set_deinit(&inbox->runs.aging);
+    range_set_deinit(&inbox->runs.reviewed);
     inbox_arrivals_deinit(&inbox->arrivals);
     inbox_sync_deinit(&inbox->sync);
     inbox_free(inbox);
@@ -127,6 +130,69 @@ static bool abandon_orphans(struct inbox *inbox)
     return false;
 }
 
+// --- broadcasts whose nodes are gone ---
+
+static void record_stranded(const struct inbox_read *read)
+{
+    struct inbox *inbox = read->inbox;
+    struct schedule *schedule = inbox->deliveries->context;
+    const struct job *job = inbox_job(inbox);
+    struct range covered = read->range;
+    struct backlog_row row;
+    inbox->runs.review = INBOX_REVIEW_OPEN;
+    inbox_wake(inbox, read->has_failed ? schedule->self->now_ms + RETRY_MS : 0);
+    if (read->has_failed || !job || !job->spec.is_per_node)
+        return;
+    const struct reason reason = task_nodes_explain(schedule->jobs, job);
+    for (struct bytes rest = buffer_view(&read->rows), each;
+         inbox_next_record(&rest, &each) && backlog_row_decode(each, &row);) {
+        covered.until = delivery_of_row(&row).range.until;
+        if (!task_nodes_are_stranded(schedule->jobs, job, stamp_wall_ms(row.stamp)) ||
+            !DELIVERY_RUNS_SOURCE.bind(schedule, job, &row))
+            continue;
+        DELIVERY_RUNS_SOURCE.restore(schedule, job, &row);
+        backlog_review_unclaimed(schedule, job,
+                                 &(struct backlog_row){.key = attempts_parent_of(&row.key),
+                                                       .stamp = row.stamp,
+                                                       .expired = reason.packed});
+    }
+    range_set_add(&inbox->runs.reviewed, covered);
+}
+
+// Has a replica record the requests that no node will run, because the job has no nodes or has been moved off
+// offline ones. Returns true until all held ones are checked, which must not be released before.
+static bool review_broadcasts(struct inbox *inbox, const struct job *job)
+{
+    CLEANUP(buffer_deinit) struct buffer span = {0};
+    struct inbox_runs *runs = &inbox->runs;
+    if (!job || inbox->id.source != INBOX_BROADCAST || !job->spec.is_per_node || !job->evidence.replica_ms ||
+        !inbox->held.count)
+        return false;
+    const uint64_t tag = task_nodes_tag(inbox->deliveries->jobs, job);
+    if (runs->review == INBOX_REVIEW_READING)
+        return true;
+    if (tag != runs->nodes_tag) {
+        range_set_deinit(&runs->reviewed);
+        runs->nodes_tag = tag;
+        runs->review = INBOX_REVIEW_OPEN;
+    }
+    for (size_t i = 0; runs->review == INBOX_REVIEW_OPEN && i < inbox->held.count; i++) {
+        const struct range gap = range_set_find_gap(&runs->reviewed, inbox->held.items[i]);
+        if (gap.from == gap.until)
+            continue;
+        runs->review = INBOX_REVIEW_READING;
+        delivery_span_encode((struct delivery_span){inbox->id, gap, DELIVERY_HELD}, &span);
+        inbox_read((struct inbox_read){.inbox = inbox, .on_done = record_stranded, .range = gap},
+                   (struct effect_query){.kind = EFFECT_QUERY_DELIVERIES,
+                                         .ids = buffer_view(&span),
+                                         .limit = INBOX_MESSAGE_RECORDS_SIZE});
+        return true;
+    }
+    if (tag) // later requests have these nodes
+        runs->review = INBOX_REVIEW_DONE;
+    return false;
+}
+
 // --- space ---
 
 // Settles the broadcasts that no other node needs from this one. Offline nodes are waited for between one and
@@ -212,7 +278,7 @@ static void maintain(void *schedule, struct timeout *timer)
         free_inbox(inbox);
         return;
     }
-    if (self->now_ms >= inbox->sync.offer_ms)
+    if (self->now_ms >= inbox->sync.offer_ms && !review_broadcasts(inbox, job))
         release_broadcasts(inbox);
     inbox_sync_advance(inbox);
     forget_expired(inbox, job);

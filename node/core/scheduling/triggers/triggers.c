@@ -76,6 +76,13 @@ void triggers_list(struct schedule *schedule, struct job *job)
     triggers_scan(schedule, job);
 }
 
+void triggers_review_unowed(struct schedule *schedule, struct job *job)
+{
+    inbox_upkeep_on_job(&schedule->sources->deliveries, job);
+    if (job->ranking.records_unmatched && has_triggers(schedule, job))
+        dependency_trigger_scan(schedule, job);
+}
+
 void triggers_tick(struct schedule *schedule)
 {
     struct trigger_check *check = &schedule->sources->check;

@@ -36,6 +36,9 @@ struct self;
 // Finds the boot jobs and starts the file watches. Called once the database is loaded and the runner is
 // ready.
 void triggers_ready(struct schedule *schedule);
+// Looks for upstream results and webhook requests that no node of the per-node job owes any more. Call when
+// its nodes may have changed.
+void triggers_review_unowed(struct schedule *schedule, struct job *job);
 // Lists the runs for new events and member changes. Called after every event.
 void triggers_tick(struct schedule *schedule);
 // Marks the current machine boot as handled once no job with a boot trigger is still waiting to run. Called
