@@ -109,7 +109,7 @@ int job_view_check_supported(const struct job_view *view)
         "job %s uses %s, which this version does not support and would drop; %s", name_short_job(view->job),
         feature,
         view->signed_.permission == PERMISSION_GRANTED
-            ? "use a later version of katydid"
+            ? "use a later version of katydid, or remove the job with `katydid rm`"
             : "its author may no longer define it, so replace it with `katydid apply` or `katydid revert`");
 }
 
