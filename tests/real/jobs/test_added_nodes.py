@@ -18,7 +18,7 @@ class AddedNodes(fleet_case.FleetCase):
         self.one.add("first", "--node", "one", "--", "true")
 
     def await_drop(self):
-        fleet.wait_until(lambda: self.one.job_findings() == ["finding_requests_dropped"], 30, "status names the drop")
+        fleet.wait_until(lambda: "finding_requests_dropped" in self.one.job_findings(), 30, "status names the drop")
 
     def await_no_problem(self):
         fleet.wait_until(lambda: self.one.run("status", status=None).returncode == 0, 30, "status has no problem")
@@ -154,6 +154,27 @@ class AddedNodes(fleet_case.FleetCase):
         self.one.run("run", "job", "--wait", status=fleet.FAILED)
         self.one.run("set", "job", "--node", "one")
         self.assertIn("no longer selects two", self.one.run("retry", "job", status=fleet.FAILED).stderr)
+
+    def test_a_scheduled_chain_reports_its_step_without_nodes_unless_that_is_paused(self):
+        self.one.add("nightly", "--", "true")
+        for name in "step", "paused":
+            self.one.add(name, "--after", "nightly", *EVERYWHERE, "--where", "site=typo", "--", "true")
+        self.one.run("pause", "paused")
+        self.one.run("set", "nightly", "--every", "2s", "--count", "1")
+        for name, outcome in ("step", "missed"), ("paused", "skipped"):
+            fleet.wait_until(lambda: self.one.ended(name, outcome), 60, f"{name} is recorded")
+            self.one.run("set", name, "--where", "site=b")
+        self.await_drop()
+        self.one.run("retry", "step", "--wait")
+        self.await_no_problem()
+
+    def test_a_purge_does_not_turn_a_finished_step_into_a_missed_one(self):
+        self.one.add("step", "--after", "first", *EVERYWHERE, "--node", "w", "--", "true")
+        self.one.run("run", "first", "--chain")
+        self.worker.stop()
+        self.one.run("expel", "w", "--purge")
+        self.one.run("run", "first", "--chain", status=fleet.FAILED)
+        self.assertEqual(len(self.one.ended("step", "missed")), 1)
 
     def test_a_move_misses_no_run_that_the_former_node_did_not_owe(self):
         self.one.add("each", "--spread", "all", "--", "true")

@@ -646,6 +646,15 @@ class Shares(fleet_case.FleetCase):
             fleet.wait_until(lambda: len(self.node.ended("own", "ok")) == count, 30, "the job runs")
         self.node.run("run", "own", "--chain")
 
+    def test_steps_without_nodes_count_towards_the_pace(self):
+        self.start()
+        self.node.add("lab/a", "--", "true")
+        layers = ["lab/a"] + [f"lab/j{3 * n}, lab/j{3 * n + 1}, lab/j{3 * n + 2}" for n in range(7)]  # 3 x the records of the one before
+        self.apply([f"after: {{jobs: [{jobs}], wait: any, outcome: any}}, spread: all, where: {{no: where}}" for jobs in layers for _ in range(3)])
+        self.node.run("key", "grant", "guest", "--triggers", "70")
+        self.node.run("run", "lab/a")
+        self.expect("key guest", "runs per second")
+
     def test_undecided_steps(self):
         self.start()
         node = self.node

@@ -65,6 +65,7 @@ struct inbox {
         // `nodes_tag`
         struct range_set reviewed;
         uint64_t nodes_tag;
+        uint64_t review_ms; // earliest monotonic time of the next page
         enum { INBOX_REVIEW_OPEN, INBOX_REVIEW_READING, INBOX_REVIEW_DONE } review;
         bool is_recovering;  // claimed runs wait for their deliveries, and so do all later ones
         bool was_wanted;     // the job has taken such deliveries here since they were last given up

@@ -199,12 +199,21 @@ static bool is_of_unmatched_step(const struct jobs *jobs, const struct job *job,
            is_of_per_node_step(jobs, job, row);
 }
 
+// Returns what identifies the chain run. A due time has no cause.
+static struct hash root_cause_of(const struct event_row *row)
+{
+    const struct ledger_root root = row_root(row);
+    return hash_is_zero(&root.cause) && root.time_ms
+               ? hash_tagged("katydid-due-root", bytes_of(&root.time_ms, sizeof root.time_ms))
+               : root.cause;
+}
+
 // Returns the request that the row is about. That of a `katydid retry` or a step is its root.
 static struct request request_of(const struct jobs *jobs, const struct job *job, const struct event_row *row)
 {
     const struct ledger_occurrence *run = row_occurrence(row);
     const bool is_indirect = run_kind_of(run) == RUN_MANUAL || is_of_per_node_step(jobs, job, row);
-    return (struct request){.cause = is_indirect ? row_root(row).cause : run->cause,
+    return (struct request){.cause = is_indirect ? root_cause_of(row) : run->cause,
                             .target = run->target,
                             .at_ms = MIN_OF(row_written_ms(row), jobs->self->wall_ms),
                             .is_settled = is_completed(job, row)};

@@ -50,6 +50,16 @@ const struct directory_node *task_nodes_next(const struct jobs *jobs, const stru
     return last;
 }
 
+bool task_nodes_are_gone(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    if (task_nodes_next(jobs, job, at_ms, NULL))
+        return false;
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));)
+        if (node->is_purged && at_ms <= node->edited_ms && task_nodes_include(jobs, job, at_ms, node))
+            return false;
+    return true;
+}
+
 bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
     const struct self *self = jobs->self;

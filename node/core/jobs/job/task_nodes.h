@@ -24,6 +24,9 @@ bool task_nodes_include_self(const struct jobs *jobs, const struct job *job, int
 // Like jobs_next_node(), but omits the nodes that were added after `at_ms`.
 const struct directory_node *task_nodes_next(const struct jobs *jobs, const struct job *job, int64_t at_ms,
                                              const struct directory_node *last);
+// Returns true if none of those nodes is left, and a run without a record has therefore not started. A node
+// whose history was purged later may have run it.
+bool task_nodes_are_gone(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 // Returns true if every node that the job selected at `at_ms` has been offline since before then, and is no
 // longer selected. Returns false on a worker, which does not know all nodes.
 bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms);

@@ -108,7 +108,7 @@ static void examine(struct pass *pass, const struct job *job, struct expired cau
     size_t count = 0, capacity = 0;
     struct owner_rank rank = {0};
     const bool is_late = is_unseen(ingest, cause.expires_ms);
-    cause.lacks_nodes = job->spec.is_per_node && !task_nodes_next(ingest->jobs, job, cause.at_ms, NULL);
+    cause.lacks_nodes = job->spec.is_per_node && task_nodes_are_gone(ingest->jobs, job, cause.at_ms);
     const bool is_shared =
         !cause.is_overtaken && !cause.lacks_nodes && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;

@@ -8,8 +8,10 @@
 #include "node/core/jobs/causes/completion_delivery.h"
 #include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/run_cause.h"
+#include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/evidence.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/replication/catch_up_turns.h"
 #include "node/core/jobs/replication/replication.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
@@ -95,19 +97,44 @@ static void offer_results(struct schedule *schedule, const struct job *job, cons
     }
 }
 
-void backlog_review_unclaimed(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+static void review_as(struct schedule *schedule, const struct job *job, const struct backlog_row *row,
+                      enum ledger_status status)
 {
     const bool is_cancelled = recovery_cancels_cause(schedule, job, row->stamp);
     const struct ledger_occurrence run = jobs_occurrence(job, &row->key);
     const struct inquiry_cause cause = {.root = cause_root(schedule->sources, job, &row->key),
                                         .at_ms = stamp_wall_ms(row->stamp),
                                         .since_ms = stamp_wall_ms(row->stamp),
-                                        .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED,
+                                        .status = is_cancelled ? LEDGER_CANCELLED : status,
                                         .condition = INQUIRY_IF_NOWHERE,
                                         .origin = INQUIRY_UNCLAIMED};
     inquiry_open_cause(schedule->self, &run, &cause,
                        is_cancelled ? REASON_CONST(CANCELLED_BEFORE_START) : row->expired,
                        (uint64_t)MAX_OF(row->expires_ms - schedule->self->wall_ms, 0));
+}
+
+void backlog_review_unclaimed(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    review_as(schedule, job, row, LEDGER_MISSED);
+}
+
+bool backlog_review_unowed(struct schedule *schedule, const struct job *job, const struct backlog_row *task)
+{
+    struct self *self = schedule->self;
+    if (table_shares_must_wait(&self->table.shares, &self->authority, &job->spec.signer,
+                               jobs_definition(schedule->jobs, job)))
+        return false;
+    table_shares_add_runs(&self->table.shares, &self->authority, &job->spec.signer,
+                          1 + completions_count_own_downstream(schedule->sources, job));
+    const struct reason reason = task_nodes_explain(schedule->jobs, job);
+    const char *excuse = job->spec.is_paused && job->suspension
+                             ? job->suspension->reason
+                             : blackout_reason(job, task->key.trigger, stamp_wall_ms(task->stamp));
+    const struct backlog_row run = {.key = attempts_parent_of(&task->key),
+                                    .stamp = task->stamp,
+                                    .expired = excuse ? excuse : reason.packed};
+    review_as(schedule, job, &run, excuse ? LEDGER_SKIPPED : LEDGER_MISSED);
+    return true;
 }
 
 void backlog_review_row(struct schedule *schedule, const struct job *job, struct backlog_lane *lane,

@@ -21,5 +21,8 @@ void backlog_review_row(struct schedule *schedule, const struct job *job, struct
 // (reconcile/unrecorded_causes.c). The row need not be in the backlog.
 void backlog_review_unclaimed(struct schedule *schedule, const struct job *job,
                               const struct backlog_row *row);
+// The same for the whole run of a per-node job in which no node owes a task. The record counts towards the
+// pace of the job's key. Returns false, and does nothing, if that is used up; `status` then names the key.
+bool backlog_review_unowed(struct schedule *schedule, const struct job *job, const struct backlog_row *task);
 
 #endif

@@ -197,13 +197,12 @@ static void miss_if_unmatched(struct schedule *schedule, const struct job *job,
                               const struct backlog_row *task, const struct completions_item *last)
 {
     const int64_t ended_ms = last->result.ended_ms;
-    if (!job->ranking.records_unmatched || task_nodes_next(schedule->jobs, job, ended_ms, NULL) ||
+    if (!job->ranking.records_unmatched || job->spec.is_denied ||
+        !task_nodes_are_gone(schedule->jobs, job, ended_ms) ||
         (completions_is_per_node(last) && !task_nodes_are_stranded(schedule->jobs, job, ended_ms)))
         return;
-    const struct reason reason = task_nodes_explain(schedule->jobs, job);
-    struct backlog_row run = {.key = task->key, .stamp = task->stamp, .expired = reason.packed};
-    run.key.target = (struct node_id){0};
-    backlog_review_unclaimed(schedule, job, &run);
+    if (last->attempt || !completions_is_in_cycle(schedule->sources, job, last->origin)) // see match_result()
+        (void)backlog_review_unowed(schedule, job, task);
 }
 
 // Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.

@@ -140,23 +140,26 @@ static void record_stranded(const struct inbox_read *read)
     struct range covered = read->range;
     struct backlog_row row;
     inbox->runs.review = INBOX_REVIEW_OPEN;
-    inbox_wake(inbox, read->has_failed ? schedule->self->now_ms + RETRY_MS : 0);
+    inbox->runs.review_ms = read->has_failed ? schedule->self->now_ms + RETRY_MS : 0;
+    inbox_wake(inbox, 0);
     if (read->has_failed || !job || !job->spec.is_per_node)
         return;
-    const struct reason reason = task_nodes_explain(schedule->jobs, job);
     for (struct bytes rest = buffer_view(&read->rows), each;
          inbox_next_record(&rest, &each) && backlog_row_decode(each, &row);) {
-        covered.until = delivery_of_row(&row).range.until;
-        if (!task_nodes_are_stranded(schedule->jobs, job, stamp_wall_ms(row.stamp)) ||
-            !DELIVERY_RUNS_SOURCE.bind(schedule, job, &row))
-            continue;
-        DELIVERY_RUNS_SOURCE.restore(schedule, job, &row);
-        backlog_review_unclaimed(schedule, job,
-                                 &(struct backlog_row){.key = attempts_parent_of(&row.key),
-                                                       .stamp = row.stamp,
-                                                       .expired = reason.packed});
+        const struct range range = delivery_of_row(&row).range;
+        if (task_nodes_are_stranded(schedule->jobs, job, stamp_wall_ms(row.stamp)) &&
+            DELIVERY_RUNS_SOURCE.bind(schedule, job, &row)) {
+            DELIVERY_RUNS_SOURCE.restore(schedule, job, &row);
+            if (!backlog_review_unowed(schedule, job, &row)) {
+                inbox->runs.review_ms = schedule->self->now_ms + RETRY_MS;
+                covered.until = range.from;
+                break;
+            }
+        }
+        covered.until = range.until;
     }
-    range_set_add(&inbox->runs.reviewed, covered);
+    if (covered.from < covered.until)
+        range_set_add(&inbox->runs.reviewed, covered);
 }
 
 // Has a replica record the requests that no node will run, because the job has no nodes or has been moved off
@@ -169,7 +172,9 @@ static bool review_broadcasts(struct inbox *inbox, const struct job *job)
         !inbox->held.count)
         return false;
     const uint64_t tag = task_nodes_tag(inbox->deliveries->jobs, job);
-    if (runs->review == INBOX_REVIEW_READING)
+    if (inbox->deliveries->self->now_ms < runs->review_ms)
+        inbox_wake_lazy(inbox, runs->review_ms);
+    if (runs->review == INBOX_REVIEW_READING || inbox->deliveries->self->now_ms < runs->review_ms)
         return true;
     if (tag != runs->nodes_tag) {
         range_set_deinit(&runs->reviewed);
@@ -278,7 +283,9 @@ static void maintain(void *schedule, struct timeout *timer)
         free_inbox(inbox);
         return;
     }
-    if (self->now_ms >= inbox->sync.offer_ms && !review_broadcasts(inbox, job))
+    // A changed job is reviewed at once, while its former nodes are still offline.
+    const bool may_release = self->now_ms >= inbox->sync.offer_ms;
+    if ((may_release || !inbox->sync.listed_ms) && !review_broadcasts(inbox, job) && may_release)
         release_broadcasts(inbox);
     inbox_sync_advance(inbox);
     forget_expired(inbox, job);
