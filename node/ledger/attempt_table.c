@@ -95,6 +95,12 @@ bool attempts_is_provisional(const char *reason)
     return reason_find(reason, REASON_UPSTREAM_TASK_NOT_OK) || reason_find(reason, REASON_UNTIL_UNDRAINED);
 }
 
+bool attempts_is_unowed(const char *reason)
+{
+    const enum reason_code code = reason_code(reason);
+    return code == REASON_REQUESTED_NODES_UNKNOWN || code == REASON_REMOVED_BEFORE_DUE;
+}
+
 bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key)
 {
     const struct attempts_row *due = attempts_find(table, key);

@@ -139,6 +139,9 @@ struct attempts_row *attempts_find(const struct attempt_table *table, const stru
 // triggered by its upstream task, or waits for the end of a drain. The task may still start, so any other
 // record of it replaces this one, in whichever order they arrive.
 bool attempts_is_provisional(const char *reason);
+// Returns true if a skip record with this packed reason says that its node has no part in the run, or may
+// have none. It triggers no job.
+bool attempts_is_unowed(const char *reason);
 // Returns true if the occurrence has a record that is not provisional, in the table or in `table->finished`.
 bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key);
 bool attempts_is_known(const struct attempt_table *table, const struct attempts_key *key); // with any record

@@ -141,6 +141,9 @@
     ROW(SUMMARY_EDITED, OTHER, \
         "--spread all was removed during a run, so that run did not trigger its downstream jobs; start them " \
         "with `katydid run`") \
+    ROW(SUMMARY_NODE_REMOVED, OTHER, \
+        "a node was removed before its task had succeeded, so that run did not trigger the jobs that wait for " \
+        "all nodes; start those, or this job, with `katydid run`") \
     ROW(FAILED_ON_OFFLINE_NODE, OTHER, \
         "{outcome} on {node}, which is now offline; see `katydid runs {job:job} --node {node}`") \
     ROW(HEALTH_REPORTS_DROPPED, OTHER, \
@@ -255,6 +258,8 @@
     ROW(NODES_REPLACED, OTHER, \
         "the job's nodes changed before any of them started the run; `katydid retry` starts it on the present ones") \
     ROW(SCHEDULE_CHANGED_BEFORE_START, OTHER, "the schedule was changed before the run started") \
+    ROW(REMOVED_BEFORE_START, OTHER, "the node was removed from the job while its task waited") \
+    ROW(REMOVED_BEFORE_DUE, OTHER, "the node was removed from the job before the run was due") \
     ROW(BACKFILL_OVERTAKEN, OTHER, \
         "the job was edited, and some due times of this backfill may have no run and no record; repeat it with `katydid run --from TIME --missing`") \
     ROW(DELETED_BEFORE_START, OTHER, "the job was deleted before the run started") \
@@ -327,6 +332,7 @@
     ROW(RETRY_DUPLICATE, BUSY, "another retry of that run was under way or had succeeded") \
     ROW(ROUND_NOT_RUN, OTHER, "round {round:number} was {outcome}[: {cause:reason}]") \
     ROW(TASK_NOT_STARTED, OTHER, "the node has no record of this run") \
+    ROW(TASK_NODE_REMOVED, OTHER, "the job no longer selects the node, which has reported no task") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
     ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \
     ROW(ROLLOUT_NODE_DIED, OTHER, "waits until {node}, which went offline, is back and reports success") \

@@ -25,7 +25,9 @@ static const char *effect_of(const char *problem, bool is_plural)
 {
     if (reason_code(problem) >= REASON_RELEASE_REJECTED && reason_code(problem) <= REASON_RELEASE_NODE_SILENT)
         return is_plural ? "are not rolled out" : "is not rolled out";
-    if (reason_code(problem) == REASON_OVERDUE)
+    if (reason_code(problem) == REASON_OVERDUE || reason_code(problem) == REASON_LOST_FINALLY_FAILED ||
+        (reason_code(problem) >= REASON_SUMMARY_DROPPED &&
+         reason_code(problem) <= REASON_SUMMARY_NODE_REMOVED))
         return is_plural ? "need attention" : "needs attention";
     if (reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
         return is_plural ? "have open runs" : "has open runs";

@@ -240,7 +240,8 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     if (is_per_node(sim, row->job) &&
         strcmp(row->node[0] ? row->node : row->owner, node->identity->name) != 0)
         return; // this row belongs to another node
-    if (reason_code(row->reason) == REASON_TASK_NOT_STARTED)
+    if (reason_code(row->reason) == REASON_TASK_NOT_STARTED ||
+        reason_code(row->reason) == REASON_TASK_NODE_REMOVED)
         return; // no record stands behind this row, so it is no outcome
     bool is_part = !is_per_node(sim, row->job) && (row->is_task || row->task_text[0]),
          is_fanout = parts_of(sim, row->job)->kind && !is_part;

@@ -517,8 +517,8 @@ struct completions_item completions_item_of(const struct event_row *row)
 
 static void add_run(struct trigger_sources *sources, const struct event_row *row, uint32_t position)
 {
-    if (row->kind == EVENT_ROW_SKIP && reason_code(row->is.skip.reason) == REASON_REQUESTED_NODES_UNKNOWN)
-        return; // the node may have no part in the chain
+    if (row->kind == EVENT_ROW_SKIP && attempts_is_unowed(row->is.skip.reason))
+        return;
     struct completions_item fields = completions_item_of(row);
     fields.position = position;
     const bool is_task = run_target_of(&fields.occurrence.target) != RUN_ANY_NODE;

@@ -175,6 +175,7 @@ static bool is_intended(const char *reason)
     case REASON_ZONE_RULES_CHANGED:
     case REASON_SCHEDULE_CHANGED_AFTER_CLAIM:
     case REASON_SCHEDULE_CHANGED_BEFORE_START:
+    case REASON_REMOVED_BEFORE_DUE:
     case REASON_TRIGGERS_EDITED: // while paused; otherwise the record says `missed`
     case REASON_DELETED_BEFORE_START:
     case REASON_JOB_DELETED:

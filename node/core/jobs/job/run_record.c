@@ -4,6 +4,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
@@ -13,7 +14,8 @@
 enum {
     FIX_MS = 1000, // time for the tasks of online nodes to show
     DRAFT_COUNT_MAX = BOUND(4096, 16),
-    GATHER_MS = 200, // tasks tend to end together, and one query then sees them all
+    REMOVED_CHECK_MS = 4000, // between checks of a run that still waits for a removed node
+    GATHER_MS = 200,         // tasks tend to end together, and one query then sees them all
 };
 
 void run_record_on_expiry(struct self *self, const struct job *job, const struct ledger_occurrence *run,
@@ -138,6 +140,22 @@ void summaries_note(struct self *self, const struct event_row *row)
                              : task->due_ms         ? task->due_ms
                                                     : self->wall_ms - SUMMARIES_EXPIRY_MS;
     search->next_since_ms = search->next_since_ms ? MIN_OF(search->next_since_ms, since_ms) : since_ms;
+}
+
+void summaries_watch(struct jobs *jobs, const struct job *job, struct inquiry *run,
+                     const struct node_id *node)
+{
+    struct summaries_item *item = run->detail;
+    item->watched = node ? *node : (struct node_id){{0}};
+    if (fleet_is_expelled(jobs->fleet, &item->watched) ||
+        task_nodes_is_removed(jobs, job, &item->watched, jobs->self->wall_ms))
+        inquiry_wake(jobs->self, run, REMOVED_CHECK_MS);
+}
+
+void summaries_review(struct jobs *jobs, const struct job *job)
+{
+    for (struct inquiry *run = NULL; (run = inquiry_next(jobs->self, INQUIRY_SUMMARY, job->name, run));)
+        summaries_watch(jobs, job, run, &((struct summaries_item *)run->detail)->watched);
 }
 
 int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret)

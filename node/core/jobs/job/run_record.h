@@ -68,14 +68,15 @@ enum {
 struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no target
     int64_t began_ms;   // wall time of the run, from which its job's history is kept; 0 until it is checked
     int64_t absent_ms;  // wall time since which checks have found an online node without a record, or 0
-    struct node_id absent; // one such node
-    int64_t ended_ms;      // wall time since which checks have found an outcome without a summary, or 0
-    bool is_late;          // no online node has the summary of that success, SUMMARIES_LATE_MS later
-    bool is_watched;       // a check has found the run above the low-water mark, so its tasks are kept
-    bool is_waiting;       // a check has found that the run lacks its summary
-    bool is_done;          // the summary of a success has arrived
-    bool has_failure;      // a task has ended with an outcome other than ok
-    bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
+    struct node_id absent;  // one such node
+    struct node_id watched; // any one node whose record the run waits for, or zero
+    int64_t ended_ms;       // wall time since which checks have found an outcome without a summary, or 0
+    bool is_late;           // no online node has the summary of that success, SUMMARIES_LATE_MS later
+    bool is_watched;        // a check has found the run above the low-water mark, so its tasks are kept
+    bool is_waiting;        // a check has found that the run lacks its summary
+    bool is_done;           // the summary of a success has arrived
+    bool has_failure;       // a task has ended with an outcome other than ok
+    bool asks_fleet;        // the local records are not enough to decide, so the next query goes to all nodes
     struct ledger_round round; // if the subject is a retry
 };
 
@@ -90,6 +91,11 @@ struct summaries_item *summaries_open(struct self *self, struct ledger_occurrenc
 bool summaries_has_room(const struct self *self, const char *job);
 // Notes that a task has ended. Without room, the job's history is searched for it later.
 void summaries_note(struct self *self, const struct event_row *row);
+// Has the run checked soon after `node`, which may be NULL, leaves the job. One node stands for all that the
+// run waits for, because the run cannot end before that one's task has.
+void summaries_watch(struct jobs *jobs, const struct job *job, struct inquiry *run,
+                     const struct node_id *node);
+void summaries_review(struct jobs *jobs, const struct job *job); // call when the job's nodes may have changed
 // Finds a run of the job whose summary is late.
 // Returns the wall time since which that is so, or 0 if there is none.
 int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret);

@@ -41,6 +41,22 @@ bool task_nodes_include_self(const struct jobs *jobs, const struct job *job, int
     return !node || task_nodes_include(jobs, job, at_ms, node);
 }
 
+bool task_nodes_is_current(const struct jobs *jobs, const struct job *job, const struct node_id *id)
+{
+    return jobs_runs_on(jobs, job, id) && fleet_state_of(jobs->fleet, id) != FLEET_LEFT &&
+           !fleet_is_obsolete(jobs->fleet, directory_find(&jobs->self->directory, id));
+}
+
+bool task_nodes_is_removed(const struct jobs *jobs, const struct job *job, const struct node_id *id,
+                           int64_t since_ms)
+{
+    const struct directory_node *node = directory_find(&jobs->self->directory, id);
+    if (job->row->is_withdrawn) // a worker does not get the version that removes it
+        return node_id_equal(id, &jobs->self->id);
+    return node && !directory_node_is_selected(node, jobs_definition(jobs, job)) &&
+           !task_nodes_include(jobs, job, since_ms, node);
+}
+
 const struct directory_node *task_nodes_next(const struct jobs *jobs, const struct job *job, int64_t at_ms,
                                              const struct directory_node *last)
 {
@@ -60,6 +76,20 @@ bool task_nodes_are_gone(const struct jobs *jobs, const struct job *job, int64_t
     return true;
 }
 
+bool task_nodes_have_moved(const struct jobs *jobs, const struct job *job, int64_t at_ms, int64_t began_ms,
+                           const struct node_id *starter)
+{
+    struct definition before, after;
+    if (!find_selection(jobs, job, at_ms, &before) || !find_selection(jobs, job, began_ms, &after) ||
+        before.nodes_since >= after.nodes_since)
+        return false;
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));)
+        if (task_nodes_include(jobs, job, at_ms, node) &&
+            (node_id_equal(&node->id, starter) || task_nodes_include(jobs, job, began_ms, node)))
+            return false;
+    return true;
+}
+
 bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
     const struct self *self = jobs->self;
@@ -73,6 +103,19 @@ bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int
         if (!fleet_is_offline(jobs->fleet, &node->id) || span.is_assumed ||
             (int64_t)self->now_ms - span.until_ms <= self->wall_ms - at_ms ||
             jobs_runs_on(jobs, job, &node->id))
+            return false;
+    }
+    return true;
+}
+
+bool task_nodes_left_silently(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    if (!task_nodes_are_gone(jobs, job, at_ms))
+        return false;
+    for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
+        const struct job_node_outcomes *each = &outcomes_of(job)->nodes[i];
+        const struct directory_node *node = directory_find(&jobs->self->directory, &each->node);
+        if (node && each->seen.at_ms >= at_ms && task_nodes_include(jobs, job, at_ms, node))
             return false;
     }
     return true;

@@ -242,7 +242,9 @@ static void fill_unrun_row(const struct api *api, const struct history_item *due
         row->status = task.is_offline && api->self->wall_ms > tally_deadline_ms(api->ingest, due)
                           ? tally_absent_status(api->ingest, due)
                           : task.status;
-        row->reason = task.is_offline ? REASON_CONST(TASK_NODE_OFFLINE) : REASON_CONST(TASK_NOT_STARTED);
+        row->reason = tally_is_removed(api->ingest, due) ? REASON_CONST(TASK_NODE_REMOVED)
+                      : task.is_offline                  ? REASON_CONST(TASK_NODE_OFFLINE)
+                                                         : REASON_CONST(TASK_NOT_STARTED);
     }
 }
 

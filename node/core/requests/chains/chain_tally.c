@@ -101,8 +101,7 @@ static struct chain_run run_of(const struct ingest *ingest, const struct history
     result.end = upstream_end_of(result.status, row->reason || !deciding ? row->reason : deciding->reason,
                                  !has_started &&
                                      ledger_root_begins_with(&row->root, row->key.due_ms, &row->key.cause));
-    return (struct chain_run){row, result,
-                              row->is_derived && tasks.offline_count && tally_awaits_offline(ingest, row)};
+    return (struct chain_run){row, result, row->is_derived && tally_awaits_offline(ingest, row)};
 }
 
 static bool begins_chain(const struct jobs *jobs, const struct history_item *row)

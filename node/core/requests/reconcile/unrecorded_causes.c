@@ -103,7 +103,7 @@ static bool was_owed(const struct ingest *ingest, const struct job *job, const s
     memcpy(run.job, inquiry->subject.job, sizeof run.job);
     if (job->spec.is_per_node && run_target_of(&inquiry->subject.target) == RUN_ANY_NODE &&
         reason_code(inquiry->list) == REASON_EXPIRED_WHILE_OFFLINE)
-        free(tally_find_expected(ingest, &run, &count));
+        free(tally_find_expected(ingest, &run, NULL, &count));
     return count > 0;
 }
 

@@ -20,6 +20,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/run_record.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/requests/ingest/ingest.h"
@@ -215,8 +216,7 @@ static const struct history_item *find_run(const struct ingest *ingest, struct a
     answer->history_end.deleted_ms = 0; // or the tasks that remain would pass for the whole run
     if (((const struct summaries_item *)inquiry->detail)->round.number) {
         const struct history_item *round = group(ingest, answer, inquiry->subject);
-        if (!round || tally_outcome(ingest, round).open_count ||
-            (tally_outcome(ingest, round).offline_count && tally_awaits_offline(ingest, round)))
+        if (!round || tally_outcome(ingest, round).open_count || tally_awaits_offline(ingest, round))
             return round;
         history_drop_derived(&answer->history);
     }
@@ -244,11 +244,15 @@ struct gaps {                      // what the tasks without a success say about
     bool lacks_task;               // a node has no record of the run
     bool has_failure;              // a record ends a task without a success
     bool has_unreached;            // a node has been out of contact since before the run
+    bool has_removed;              // a node without a success is no longer one of the job's nodes
+    bool has_current;              // such a node still is, so the job's health shows its task
     const struct node_id *awaited; // an online node that has no record yet, or NULL
+    const struct node_id *watched; // such a node, or an offline one that is awaited, or NULL
     int64_t ended_ms;              // the latest end of any task
 };
 
-static struct gaps find_gaps(const struct ingest *ingest, const struct history_item *run)
+static struct gaps find_gaps(const struct ingest *ingest, const struct job *job,
+                             const struct history_item *run)
 {
     const int64_t began_ms = (int64_t)ingest->self->now_ms - (ingest->self->wall_ms - history_time_ms(run));
     struct gaps gaps = {.outcome = tally_outcome(ingest, run)};
@@ -257,11 +261,17 @@ static struct gaps find_gaps(const struct ingest *ingest, const struct history_i
         const enum ledger_status status = tally_task(ingest, task).status;
         if (history_deciding_run(task))
             gaps.ended_ms = MAX_OF(gaps.ended_ms, history_deciding_run(task)->ended_ms);
-        if (status == LEDGER_OK)
+        if (status == LEDGER_OK || tally_is_unowed(ingest, task))
             continue;
         gaps.lacks_task |= task->is_derived;
         gaps.has_failure |= !task->is_derived && status != LEDGER_OPEN;
-        if (fleet_is_offline(ingest->fleet, node))
+        const bool is_current = task_nodes_is_current(ingest->jobs, job, node),
+                   is_offline = fleet_is_offline(ingest->fleet, node);
+        gaps.has_removed |= !is_current && status != LEDGER_CANCELLED;
+        gaps.has_current |= is_current && ledger_status_is(status, LEDGER_IS_PROBLEM);
+        if (status == LEDGER_OPEN && (is_offline || task->is_derived) && !tally_is_removed(ingest, task))
+            gaps.watched = node;
+        if (is_offline)
             gaps.has_unreached |= contact_history_get(ingest->fleet, node).until_ms < began_ms;
         else if (task->is_derived && status == LEDGER_OPEN && !gaps.awaited)
             gaps.awaited = node;
@@ -351,7 +361,7 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
         item->absent_ms = 0;
         return !answer->unreachable_count && ingest->self->now_ms - inquiry->woken_ms > RECHECK_MS_MAX;
     }
-    const struct gaps gaps = find_gaps(ingest, run);
+    const struct gaps gaps = find_gaps(ingest, job, run);
     item->began_ms = item->round.number ? item->round.time_ms : history_time_ms(run);
     item->is_watched |= deleted_ms < item->began_ms;
     if (!item->is_watched && gaps.lacks_task && !run->root.round.number)
@@ -368,8 +378,8 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
         return true;
     if (left_ms >= 0)
         inquiry_wake(ingest->self, inquiry, (uint64_t)left_ms + 1);
-    if (left_ms >= 0 &&
-        (outcome.open_count || (outcome.offline_count && tally_awaits_offline(ingest, run)))) {
+    summaries_watch(ingest->jobs, job, inquiry, gaps.watched);
+    if (left_ms >= 0 && (outcome.open_count || tally_awaits_offline(ingest, run))) {
         item->ended_ms = 0;
         // A replica that was offline gets no copy of tasks that are older than the job's history.
         item->asks_fleet = item->absent_ms && wall_ms - item->absent_ms >= RECHECK_MS_MIN &&
@@ -385,6 +395,8 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
     if (!is_ok && is_ok_awaited && !gaps.has_failure && !gaps.has_unreached &&
         item->began_ms <= history_start_ms(ingest, job, deleted_ms))
         give_up(ingest, inquiry, REASON_SUMMARY_PRUNED);
+    else if (is_ok_awaited && gaps.has_removed && !gaps.has_current)
+        give_up(ingest, inquiry, REASON_SUMMARY_NODE_REMOVED);
     write_summary(ingest, inquiry, run);
     return true;
 }

@@ -46,7 +46,7 @@ static struct node_id *find_absent(const struct ingest *ingest, const struct run
                                    size_t *ret_count)
 {
     size_t count, at;
-    struct node_id *nodes = tally_find_expected(ingest, &draft->run, &count);
+    struct node_id *nodes = tally_find_expected(ingest, &draft->run, draft->present, &count);
     *ret_count = 0;
     for (size_t i = 0; i < count; i++)
         if (!sorted_find(SORTED(draft->present, draft->present_count, sorted_by_node), &nodes[i], &at) &&

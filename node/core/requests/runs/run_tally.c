@@ -16,6 +16,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/job/worker_scope.h"
 #include "node/core/jobs/job/zone_agreement.h"
 #include "node/core/requests/ingest/ingest.h"
@@ -29,7 +30,8 @@
 #include "proto/record/definition.h"
 
 enum {
-    // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended
+    // Time for the outcome of a task to arrive after its run request has expired, its schedule has ended or
+    // its node was removed from the job
     GRACE_MS = 15 * 1000,
     RECORDED_MS = 12 * 1000, // by this age, a run that lacks tasks has its record
     DEFAULT_WINDOW_MS = 3600 * 1000,
@@ -156,13 +158,25 @@ int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item
                                                       : MIN_OF(run->deadline_ms, deadline_ms);
 }
 
+bool tally_is_removed(const struct ingest *ingest, const struct history_item *task)
+{
+    const struct job *job = find_job(ingest, task);
+    const int64_t since_ms = ingest->self->wall_ms - GRACE_MS;
+    return job && history_time_ms(task) <= since_ms &&
+           task_nodes_is_removed(ingest->jobs, job, &task->key.target, since_ms);
+}
+
 bool tally_awaits_offline(const struct ingest *ingest, const struct history_item *run)
 {
     const struct job *job = find_job(ingest, run);
     struct attempts_row row = {.key = run->key, .root = run->root};
-    for (size_t i = 1; i <= run->task_count; i++)
-        ledger_pass_merge(&row.root.pass, run[i].root.pass);
-    return ingest->self->wall_ms <= tally_deadline_ms(ingest, run) &&
+    bool has_offline = false;
+    for (const struct history_item *item = run + 1; item <= run + run->task_count; item++) {
+        const struct run_task task = tally_task(ingest, item);
+        has_offline |= task.status == LEDGER_OPEN && task.is_offline && !tally_is_removed(ingest, item);
+        ledger_pass_merge(&row.root.pass, item->root.pass);
+    }
+    return has_offline && ingest->self->wall_ms <= tally_deadline_ms(ingest, run) &&
            !(job && recovery_is_cancelled(ingest->schedule, job, &row,
                                           MAX_OF(history_time_ms(run), row.root.pass.at_ms)));
 }
@@ -188,7 +202,8 @@ struct grouping {
     const struct ingest *ingest;
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
-    const struct job *recorded; // the job whose run record is being written, whatever its spread is by now
+    const struct job *recorded;    // the job whose run record is being written, whatever its spread is by now
+    const struct node_id *starter; // a node that has a task in that run, or NULL
 };
 
 // Returns true if `node` owes a task in a run of the dependency `trigger`, whose chain may have begun on only
@@ -219,7 +234,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     const struct grouping *grouping = context;
     const struct ingest *ingest = grouping->ingest;
     const struct job *job = grouping->recorded ? grouping->recorded : find_job(ingest, run);
-    const struct firing firing = firing_of(ingest, job, run);
+    struct firing firing = firing_of(ingest, job, run);
     const bool is_shared = firing.scope >= (grouping->recorded ? ON_ALL_UNLESS_PACED : ON_ALL_NODES);
     struct node_id *ids = NULL;
     size_t capacity = 0;
@@ -230,6 +245,10 @@ static struct node_id *find_expected(const void *context, const struct history_i
     const struct table_run_request *targeted = jobs_find_request(ingest->jobs, request);
     if (!hash_is_zero(request) && !targeted) // the request, which names the nodes, has expired
         return NULL;
+    const struct node_id *starter = run->task_count ? &run[1].key.target : grouping->starter;
+    const bool has_moved =
+        starter && task_nodes_have_moved(ingest->jobs, job, firing.at_ms, history_time_ms(run), starter);
+    firing.at_ms = has_moved ? history_time_ms(run) : firing.at_ms;
     struct jobs_reach reach = jobs_reach_of(ingest->jobs, job);
     const struct definition *definition = jobs_definition(ingest->jobs, job);
     CLEANUP(run_version_deinit) struct run_version selecting = {0};
@@ -247,7 +266,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
 
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         const struct directory_node then = directory_node_at(node, firing.at_ms);
-        if (jobs_reaches(&reach, &then) &&
+        if (jobs_reaches(&reach, &then) && !(has_moved && then.is_worker) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &ingest->self->id)) &&
 
             fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
@@ -261,11 +280,12 @@ static struct node_id *find_expected(const void *context, const struct history_i
 }
 
 struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
-                                    size_t *ret_count)
+                                    const struct node_id *starter, size_t *ret_count)
 {
     const struct job *job = jobs_find_incarnation(ingest->jobs, run->job, run->incarnation);
-    return find_expected(&(struct grouping){ingest, .recorded = job && job->row ? job : NULL}, run,
-                         ret_count);
+    return find_expected(
+        &(struct grouping){ingest, .recorded = job && job->row ? job : NULL, .starter = starter}, run,
+        ret_count);
 }
 
 static bool is_per_node(const void *context, const struct history_item *row)
@@ -329,10 +349,21 @@ struct run_task tally_task(const struct ingest *ingest, const struct history_ite
     task.is_offline = fleet_is_offline(ingest->fleet, node);
     if (fleet_is_expelled(ingest->fleet, node))
         task.status = row->is_derived ? tally_absent_status(ingest, row) : LEDGER_LOST;
-    else if (row->is_derived && !task.is_offline && ingest->self->wall_ms > tally_deadline_ms(ingest, row) &&
-             !may_deliver(ingest, node))
+    else if (row->is_derived && !may_deliver(ingest, node) &&
+             (tally_is_removed(ingest, row) ||
+              (!task.is_offline && ingest->self->wall_ms > tally_deadline_ms(ingest, row))))
         task.status = tally_absent_status(ingest, row);
     return task;
+}
+
+bool tally_is_unowed(const struct ingest *ingest, const struct history_item *task)
+{
+    if (reason_code(task->reason) != REASON_REMOVED_BEFORE_DUE)
+        return !task->run_count && attempts_is_unowed(task->reason);
+    const struct job *job = find_job(ingest, task); // a second edit may have selected the node again in time
+    const struct directory_node *node = directory_find(&ingest->self->directory, &task->key.target);
+    return history_status(task) == LEDGER_SKIPPED &&
+           !(job && node && task_nodes_include(ingest->jobs, job, task->key.due_ms, node));
 }
 
 struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run)
@@ -341,8 +372,7 @@ struct run_outcome tally_outcome(const struct ingest *ingest, const struct histo
     if (!run->task_count)
         run_outcome_add(&outcome, tally_task(ingest, run));
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
-        if (task->run_count ||
-            reason_code(task->reason) != REASON_REQUESTED_NODES_UNKNOWN) // else none may be owed
+        if (!tally_is_unowed(ingest, task))
             run_outcome_add(&outcome, tally_task(ingest, task));
     return outcome;
 }

@@ -19,15 +19,22 @@ void tally_clip(const struct ingest *ingest, struct history *history, int64_t af
 void tally_group(const struct ingest *ingest, const struct answer *answer, struct history *history,
                  const struct history_item *wanted);
 // Returns the nodes that owe a task in a run on every node, unless a throttle or a quiet period excuses them.
-// The caller frees the array.
+// `starter` is any node that has one, or NULL. The caller frees the array.
 struct node_id *tally_find_expected(const struct ingest *ingest, const struct history_item *run,
-                                    size_t *ret_count);
+                                    const struct node_id *starter, size_t *ret_count);
+// Returns true if the task's node has no part in the run after all, so that the task does not count.
+bool tally_is_unowed(const struct ingest *ingest, const struct history_item *task);
 // Fold the attempts of one row, and the tasks of one run, of a sorted history.
 struct run_task tally_task(const struct ingest *ingest, const struct history_item *row);
 struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run);
-// Returns true while the jobs after the run wait for its offline nodes: until that time, or a cancellation.
+// Returns true if an edit or a label has removed the task's node from the job, long enough ago for the node's
+// last records to have arrived. The run then waits for that task only while it is in progress on an online
+// node.
+bool tally_is_removed(const struct ingest *ingest, const struct history_item *task);
+// Returns true if the run has offline nodes that the jobs after it wait for. They do so until the deadline, a
+// cancellation or the removal of those nodes.
 bool tally_awaits_offline(const struct ingest *ingest, const struct history_item *run);
 // Returns true if each node throttles or debounces the event of the run by itself.
 bool tally_is_paced(const struct ingest *ingest, const struct history_item *run);

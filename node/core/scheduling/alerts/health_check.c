@@ -19,6 +19,7 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/services.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/scheduling/alerts/overdue.h"
 #include "node/core/scheduling/rollouts/rollout_arbiter.h"
 #include "node/core/scheduling/scheduler/condition_wait.h"
@@ -272,18 +273,11 @@ static void check_runs(const struct schedule *schedule, const struct job *job,
 
 // --- offline nodes of a job that runs on every node ---
 
-static bool is_current_node(const struct schedule *schedule, const struct job *job,
-                            const struct directory_node *node)
-{
-    const struct fleet *fleet = schedule->fleet;
-    return !node->is_revoked && fleet_state_of(fleet, &node->id) != FLEET_LEFT &&
-           !fleet_is_obsolete(fleet, node) && jobs_runs_on(schedule->jobs, job, &node->id);
-}
-
 bool health_is_node_offline(const struct schedule *schedule, const struct job *job,
                             const struct directory_node *node)
 {
-    return fleet_is_offline(schedule->fleet, &node->id) && is_current_node(schedule, job, node);
+    return fleet_is_offline(schedule->fleet, &node->id) &&
+           task_nodes_is_current(schedule->jobs, job, &node->id);
 }
 
 // Adds the failures that offline nodes cannot report themselves. Only a replica does so, because any other
@@ -347,7 +341,7 @@ static struct job_last find_unstarted_task(const struct schedule *schedule, cons
         const struct directory_node *node = directory_find(&schedule->self->directory, &each->node);
         const bool is_offline = fleet_is_offline(schedule->fleet, &each->node),
                    is_for_status = audience != HEALTH_FOR_ALERTS && audience != HEALTH_FOR_METRICS;
-        if (!node || !is_current_node(schedule, job, node))
+        if (!task_nodes_is_current(schedule->jobs, job, &each->node))
             continue;
         if (missed && (is_for_status || !is_offline) && !is_excused(schedule, job, missed->at_ms))
             return (struct job_last){missed->at_ms, LEDGER_MISSED};

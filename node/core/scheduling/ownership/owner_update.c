@@ -10,6 +10,7 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/owner_view_cache.h"
+#include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/scheduling/ownership/takeover.h"
@@ -34,7 +35,7 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
-        schedule_skip_deselected(takeovers->schedule, job);
+        schedule_close_deselected(takeovers->schedule, job);
         coalesce_write_job(takeovers->runs, job->name);
         owner_state_end(job);
         return;
@@ -129,6 +130,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         if (job->ownership.role != OWNER_STATE_OWNER)
             triggers_list(takeovers->schedule, job);
         triggers_review_unowed(takeovers->schedule, job);
+        summaries_review(takeovers->jobs, job);
         schedule_job(takeovers->schedule, job);
         return;
     }

@@ -147,7 +147,7 @@ static void record_stranded(const struct inbox_read *read)
     for (struct bytes rest = buffer_view(&read->rows), each;
          inbox_next_record(&rest, &each) && backlog_row_decode(each, &row);) {
         const struct range range = delivery_of_row(&row).range;
-        if (task_nodes_are_stranded(schedule->jobs, job, stamp_wall_ms(row.stamp)) &&
+        if (task_nodes_left_silently(schedule->jobs, job, stamp_wall_ms(row.stamp)) &&
             DELIVERY_RUNS_SOURCE.bind(schedule, job, &row)) {
             DELIVERY_RUNS_SOURCE.restore(schedule, job, &row);
             if (!backlog_review_unowed(schedule, job, &row)) {
@@ -163,7 +163,7 @@ static void record_stranded(const struct inbox_read *read)
 }
 
 // Has a replica record the requests that no node will run, because the job has no nodes or has been moved off
-// offline ones. Returns true until all held ones are checked, which must not be released before.
+// them. Returns true until all held ones are checked, which must not be released before.
 static bool review_broadcasts(struct inbox *inbox, const struct job *job)
 {
     CLEANUP(buffer_deinit) struct buffer span = {0};

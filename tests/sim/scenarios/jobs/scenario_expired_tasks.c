@@ -310,6 +310,9 @@ static void request_for_an_excluded_node_is_missed(void **state)
         assert_int_equal(scenario_starts(sim, "work"), !is_request);
         if (is_request)
             assert_one_run(sim, LEDGER_MISSED, 0);
+        else
+            assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+        assert_int_equal(scenario_starts(sim, "ship"), !is_request);
         assert_named(sim, false);
         scenario_end(sim);
     }

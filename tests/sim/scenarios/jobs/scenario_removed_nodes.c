@@ -1,0 +1,220 @@
+// scenario_removed_nodes.c - a node leaves a `--spread all` job while a run still waits for its task.
+#include "tests/sim/scenarios/jobs/missed_work.h"
+
+static const struct label EDGE = {"edge", "yes"};
+static const struct definition_trigger AFTER_ANY = {
+    .kind = DEFINITION_AFTER, .jobs = WORK, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
+
+enum way { BY_EDIT, BY_LABEL, BY_EXPULSION };
+
+struct stage {
+    struct sim *sim;
+    struct sim_job job;
+    bool is_worker; // n3
+};
+
+// Defines `work` on three nodes, `ship` after its success and `tidy` after any outcome.
+static struct stage begin_stage(struct sim_job job, bool is_worker)
+{
+    struct sim *sim = scenario_begin_with_workers(3, 3 - is_worker, is_worker, "2026-09-22 10:00:00");
+    job.where = (struct labels){.items = &EDGE, .count = 1};
+    job.workers = DEFINITION_WORKERS_YES;
+    for (size_t i = 0; i < 3; i++)
+        scenario_relabel(sim->nodes[0], sim->nodes[i], is_worker && i == 2, EDGE);
+    scenario_define(sim->nodes[0], &job);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ship", .waits = &AFTER_WORK, .node = "n1"});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "tidy", .waits = &AFTER_ANY, .node = "n1"});
+    sim_run(sim, SECONDS(10));
+    return (struct stage){sim, job, is_worker};
+}
+
+static void remove_n3(struct stage *stage, enum way way)
+{
+    struct sim_node *const *nodes = stage->sim->nodes;
+    stage->job.not_node = "n3";
+    if (way == BY_EDIT)
+        scenario_define(nodes[0], &stage->job);
+    else if (way == BY_LABEL)
+        scenario_relabel(nodes[0], nodes[2], stage->is_worker, (struct label){"edge", "no"});
+    else
+        scenario_expel(nodes[0], nodes[2]);
+    sim_run(stage->sim, SECONDS(40));
+}
+
+// Checks that the chain has stopped, and that `status` says so also without its dropped events.
+static void assert_stopped(struct sim *sim, size_t tidy_count, size_t ship_count)
+{
+    assert_int_equal(scenario_starts(sim, "tidy"), tidy_count);
+    assert_int_equal(scenario_starts(sim, "ship"), ship_count);
+    dismiss(sim);
+    assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+}
+
+static void assert_next_run_clears(struct sim *sim)
+{
+    const size_t ship_count = scenario_starts(sim, "ship");
+    emit(sim, "go", HOURS(1));
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "ship"), ship_count + 1);
+    assert_false(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+}
+
+// The run has waited for so long that it is checked only every few minutes.
+static void offline_node_is_not_awaited(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 6; i++) {
+        struct stage stage = begin_stage(EVERYWHERE, i % 2);
+        sim_node_kill(stage.sim->nodes[2]);
+        emit(stage.sim, "go", HOURS(5));
+        sim_run(stage.sim, MINUTES(12));
+        assert_int_equal(scenario_starts(stage.sim, "tidy"), 0);
+        remove_n3(&stage, i / 2);
+        assert_one_run(stage.sim, LEDGER_MISSED, 3);
+        assert_stopped(stage.sim, 1, 0);
+        assert_next_run_clears(stage.sim);
+        scenario_end(stage.sim);
+    }
+}
+
+static void node_that_died_in_its_task_is_not_awaited(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    job.work[0] = "for=100000";
+    job.work[1] = "slow-node=3";
+    struct stage stage = begin_stage(job, false);
+    emit(stage.sim, "go", HOURS(5));
+    sim_node_kill(stage.sim->nodes[2]);
+    sim_run(stage.sim, MINUTES(1));
+    remove_n3(&stage, BY_EDIT);
+    assert_stopped(stage.sim, 1, 0);
+    bring_back_after(stage.sim, 0);
+    assert_int_not_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_OPEN);
+    dismiss(stage.sim); // the event that n3 has lost
+    assert_next_run_clears(stage.sim);
+    restart_all(stage.sim);
+    assert_named(stage.sim, false);
+    scenario_end(stage.sim);
+}
+
+static void node_that_is_selected_again_completes_the_run(void **state)
+{
+    (void)state;
+    struct stage stage = begin_stage(EVERYWHERE, false);
+    sim_node_kill(stage.sim->nodes[2]);
+    emit(stage.sim, "go", HOURS(5));
+    remove_n3(&stage, BY_LABEL);
+    scenario_relabel(stage.sim->nodes[0], stage.sim->nodes[2], false, EDGE);
+    bring_back_after(stage.sim, 0);
+    assert_int_equal(scenario_starts(stage.sim, "work"), 3);
+    assert_int_equal(scenario_starts(stage.sim, "ship"), 1);
+    assert_named(stage.sim, false);
+    scenario_end(stage.sim);
+}
+
+// The task that runs goes on. The one behind it never starts.
+static void online_node_closes_its_queued_task(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "for=30000";
+        job.work[1] = "slow-node=3";
+        struct stage stage = begin_stage(job, i % 2);
+        emit(stage.sim, "go", HOURS(5));
+        emit(stage.sim, "go", HOURS(5));
+        remove_n3(&stage, i / 2);
+        assert_int_equal(scenario_starts(stage.sim, "work"), 5);
+        assert_int_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_MISSED);
+        assert_stopped(stage.sim, 2, 1);
+        assert_next_run_clears(stage.sim);
+        scenario_end(stage.sim);
+    }
+}
+
+static void online_node_closes_its_retry(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    job.work[0] = "failing-node=3";
+    job.retry_times = 3;
+    job.retry_delay_ms = MINUTES(5);
+    struct stage stage = begin_stage(job, false);
+    emit(stage.sim, "go", HOURS(5));
+    remove_n3(&stage, BY_EDIT);
+    assert_one_run(stage.sim, LEDGER_FAILED, 3);
+    assert_stopped(stage.sim, 1, 0);
+    scenario_end(stage.sim);
+}
+
+// The node has claimed due times ahead: one of a slow schedule, or a block of a fast one.
+static void later_due_times_succeed_without_the_node(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const int64_t first_ms = scenario_time("2026-09-22 10:02:00");
+        const struct sim_job job = {.name = "work",
+                                    .every_ms = i / 2 ? SECONDS(2) : SECONDS(20),
+                                    .anchor_ms = first_ms,
+                                    .spread = DEFINITION_SPREAD_ALL,
+                                    .not_before_ms = first_ms - 1,
+                                    .not_after_ms = first_ms + (int64_t)SECONDS(21)};
+        struct stage stage = begin_stage(job, i % 2);
+        sim_run(stage.sim, (uint64_t)(first_ms - sim_node_wall_ms(stage.sim->nodes[0])) - 1000);
+        remove_n3(&stage, BY_EDIT);
+        assert_int_equal(scenario_starts(stage.sim, "ship"), i / 2 ? 11 : 2);
+        assert_int_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+        assert_false(ask(stage.sim->nodes[0], CONTROL_STATUS).is_named);
+        scenario_end(stage.sim);
+    }
+}
+
+static void post(struct sim *sim, uint8_t id)
+{
+    struct sim_answer *answer =
+        sim_client_post(sim->nodes[0], (struct webhook_report){.job = "main/work", .id = {{id}}});
+    assert_int_equal(sim_client_response(sim, answer), WEBHOOK_ACCEPTED);
+}
+
+// The job is moved before the death of its only node is noticed. The request that has run gets no second row.
+static void webhook_request_for_a_dying_node_is_missed(void **state)
+{
+    (void)state;
+    static const struct definition_trigger HOOK = {.kind = DEFINITION_EVENT, .name = "main/work"};
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct sim_job job = EVERYWHERE;
+        job.waits = &HOOK;
+        job.node = "n3";
+        job.webhook = (struct definition_webhook){.gateways = "n1", .port = 5281};
+        struct stage stage = begin_stage(job, is_worker);
+        post(stage.sim, 1);
+        sim_run(stage.sim, SECONDS(10));
+        sim_node_power_cut(stage.sim->nodes[2]);
+        post(stage.sim, 2);
+        stage.job.node = "n2";
+        scenario_define(stage.sim->nodes[0], &stage.job);
+        sim_run(stage.sim, MINUTES(1));
+        sim_node_switch_on(stage.sim->nodes[2]);
+        sim_run(stage.sim, MINUTES(3));
+        const struct report report = ask(stage.sim->nodes[0], CONTROL_RUNS);
+        assert_int_equal(report.run_count, 2);
+        assert_int_equal(report.status, LEDGER_MISSED);
+        assert_int_equal(scenario_starts(stage.sim, "work"), 1);
+        scenario_end(stage.sim);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(offline_node_is_not_awaited),
+        cmocka_unit_test(node_that_died_in_its_task_is_not_awaited),
+        cmocka_unit_test(node_that_is_selected_again_completes_the_run),
+        cmocka_unit_test(online_node_closes_its_queued_task),
+        cmocka_unit_test(online_node_closes_its_retry),
+        cmocka_unit_test(later_due_times_succeed_without_the_node),
+        cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
