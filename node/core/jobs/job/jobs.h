@@ -195,8 +195,8 @@ struct job_ranking {
     // True if this node writes the job's skip records without having taken the job over. If no node may own
     // the job, its first replica does so. If the job runs on every node, each matching node does so.
     WRITTEN_BY(owner_update, bool, records_skips);
-    WRITTEN_BY(owner_update, bool, records_unmatched); // it records per-node runs that no node owes
-    WRITTEN_BY(owner_update, uint64_t, nodes_tag);     // changes with that and with task_nodes_tag()
+    // 0 unless it records the per-node runs that no node owes; then it changes with task_nodes_tag()
+    WRITTEN_BY(owner_update, uint64_t, unowed_tag);
 };
 
 // Progress of this node's takeover of the job.
@@ -223,7 +223,7 @@ struct job_events {
     // (causes/job_completions.h)
     uint64_t upstream_serial;
     uint64_t copied_serial; // the same for this node as a replica
-    uint64_t nodes_tag;     // of the ranking for which it has counted that
+    uint64_t unowed_tag;    // of the ranking for which it has counted that
     uint64_t missed_ms;     // monotonic time at which a result from this node's absence last arrived, or 0
     bool awaits_boot;       // a boot trigger has not fired yet for this boot of the machine
 };

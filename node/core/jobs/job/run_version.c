@@ -8,7 +8,6 @@
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
-#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"

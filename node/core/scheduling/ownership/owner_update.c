@@ -121,9 +121,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);
-        OWN(&job->ranking, records_unmatched) = records_unmatched(takeovers, job);
-        OWN(&job->ranking, nodes_tag) =
-            job->ranking.records_unmatched ? task_nodes_tag(takeovers->jobs, job) + 1 : 0;
+        OWN(&job->ranking, unowed_tag) =
+            records_unmatched(takeovers, job) ? task_nodes_tag(takeovers->jobs, job) + 1 : 0;
         own_per_node(takeovers, job);
         OWN(&job->ranking, records_skips) = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         suspension_update(takeovers->schedule, job);

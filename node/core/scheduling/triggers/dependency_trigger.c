@@ -197,7 +197,7 @@ static void miss_if_unmatched(struct schedule *schedule, const struct job *job,
                               const struct backlog_row *task, const struct completions_item *last)
 {
     const int64_t ended_ms = last->result.ended_ms;
-    if (!job->ranking.records_unmatched || job->spec.is_denied ||
+    if (!job->ranking.unowed_tag || job->spec.is_denied ||
         !task_nodes_are_gone(schedule->jobs, job, ended_ms) ||
         (completions_is_per_node(last) && !task_nodes_are_stranded(schedule->jobs, job, ended_ms)))
         return;
@@ -374,10 +374,10 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     // No other node keeps the backlog of a per-node job, so a node that cannot run it is its own replica
     const bool is_replica = !job->spec.is_per_node        ? job->evidence.replica_ms != 0
                             : backlog_is_responsible(job) ? job->suspension != NULL
-                                                          : job->ranking.records_unmatched;
+                                                          : job->ranking.unowed_tag != 0;
     uint64_t *seen = is_owner ? &OWN(job, events).upstream_serial : &OWN(job, events).copied_serial;
-    if (job->spec.is_per_node && job->events.nodes_tag != job->ranking.nodes_tag) {
-        OWN(job, events).nodes_tag = job->ranking.nodes_tag;
+    if (job->spec.is_per_node && job->events.unowed_tag != job->ranking.unowed_tag) {
+        OWN(job, events).unowed_tag = job->ranking.unowed_tag;
         // The nodes that owe an earlier run may be gone.
         OWN(job, events).upstream_serial = OWN(job, events).copied_serial = 0;
     }

@@ -79,7 +79,7 @@ void triggers_list(struct schedule *schedule, struct job *job)
 void triggers_review_unowed(struct schedule *schedule, struct job *job)
 {
     inbox_upkeep_on_job(&schedule->sources->deliveries, job);
-    if (job->ranking.records_unmatched && has_triggers(schedule, job))
+    if (job->ranking.unowed_tag && has_triggers(schedule, job))
         dependency_trigger_scan(schedule, job);
 }
 
