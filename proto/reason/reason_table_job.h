@@ -132,6 +132,9 @@
         "their downstream jobs; shorten --catch-up-within") \
     ROW(SUMMARY_AWAITS_NODE, OTHER, \
         "a run succeeded, but its downstream jobs cannot start until one of this job's nodes is online") \
+    ROW(SUMMARY_ON_WORKER, OTHER, \
+        "a run succeeded, but a --spread all job that is pinned to a worker cannot start its downstream jobs; " \
+        "remove --spread all, or select the worker by a label") \
     ROW(SUMMARY_EXPIRED, OTHER, \
         "a run succeeded, but did not trigger its downstream jobs, because all of this job's nodes went " \
         "offline; start them with `katydid run`") \

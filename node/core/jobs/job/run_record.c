@@ -1,5 +1,6 @@
 #include "node/core/jobs/job/run_record.h"
 
+#include "crdt/directory_node.h"
 #include "node/core/event.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/state/self.h"
@@ -158,13 +159,23 @@ void summaries_review(struct jobs *jobs, const struct job *job)
         summaries_watch(jobs, job, run, &((struct summaries_item *)run->detail)->watched);
 }
 
-int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret)
+// No peer may sign the summary of such a job (ledger/record_signer.h), and a worker is no replica.
+static bool is_pinned_to_worker(const struct jobs *jobs, const struct job *job)
+{
+    const struct directory_node *node =
+        jobs_definition(jobs, job)->node[0] ? jobs_next_node(jobs, job, NULL) : NULL;
+    return node && node->is_worker;
+}
+
+int64_t summaries_find_problem(const struct jobs *jobs, const struct job *job, struct reason *ret)
 {
     for (const struct inquiry *inquiry = NULL;
-         job->spec.is_per_node && (inquiry = inquiry_next(self, INQUIRY_SUMMARY, job->name, inquiry));) {
+         job->spec.is_per_node &&
+         (inquiry = inquiry_next(jobs->self, INQUIRY_SUMMARY, job->name, inquiry));) {
         const struct summaries_item *item = inquiry->detail;
         if (item->is_late && inquiry->subject.incarnation == job->incarnation && !item->is_done) {
-            *ret = reason_make(REASON_SUMMARY_AWAITS_NODE);
+            *ret = reason_make(is_pinned_to_worker(jobs, job) ? REASON_SUMMARY_ON_WORKER
+                                                              : REASON_SUMMARY_AWAITS_NODE);
             return item->ended_ms;
         }
     }

@@ -98,6 +98,6 @@ void summaries_watch(struct jobs *jobs, const struct job *job, struct inquiry *r
 void summaries_review(struct jobs *jobs, const struct job *job); // call when the job's nodes may have changed
 // Finds a run of the job whose summary is late.
 // Returns the wall time since which that is so, or 0 if there is none.
-int64_t summaries_find_problem(const struct self *self, const struct job *job, struct reason *ret);
+int64_t summaries_find_problem(const struct jobs *jobs, const struct job *job, struct reason *ret);
 
 #endif

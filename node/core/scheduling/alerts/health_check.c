@@ -152,7 +152,7 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         since_ms = condition_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = find_incident(schedule, job, ret);
-    return since_ms ? since_ms : summaries_find_problem(schedule->self, job, ret);
+    return since_ms ? since_ms : summaries_find_problem(schedule->jobs, job, ret);
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of

@@ -1,5 +1,6 @@
 // scenario_removed_nodes.c - a node leaves a `--spread all` job while a run still waits for its task.
 #include "tests/sim/scenarios/jobs/missed_work.h"
+#include "tests/sim/world/sim_report.h"
 
 static const struct label EDGE = {"edge", "yes"};
 static const struct definition_trigger AFTER_ANY = {
@@ -205,6 +206,19 @@ static void webhook_request_for_a_dying_node_is_missed(void **state)
     }
 }
 
+static void status_explains_a_job_that_is_narrowed_to_one_worker(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    job.node = "n3";
+    struct stage stage = begin_stage(job, true);
+    emit(stage.sim, "go", HOURS(1));
+    sim_run(stage.sim, MINUTES(5));
+    assert_non_null(
+        reason_find(sim_report_job(stage.sim->nodes[0], WORK[0]).problem.packed, REASON_SUMMARY_ON_WORKER));
+    scenario_end(stage.sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +229,7 @@ int main(void)
         cmocka_unit_test(online_node_closes_its_retry),
         cmocka_unit_test(later_due_times_succeed_without_the_node),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
+        cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
