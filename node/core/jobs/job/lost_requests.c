@@ -219,6 +219,16 @@ static struct request request_of(const struct jobs *jobs, const struct job *job,
                             .is_settled = is_completed(job, row)};
 }
 
+// Returns true if the row is of a task that its node has begun by itself, or of a retry of a per-node job.
+// The tasks of a former rollout are not, since their run can be given up although some have ended.
+static bool is_per_node_task(const struct jobs *jobs, const struct job *job, const struct event_row *row)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct attempts_key key = attempts_key_of(row_occurrence(row), 0);
+    return job->spec.is_per_node && (!run_version_init_trigger(&version, jobs, job, &key) ||
+                                     version.definition->spread == DEFINITION_SPREAD_ALL);
+}
+
 static void settle(const struct jobs *jobs, const struct event_row *row)
 {
     struct job *job = find_job(jobs, row);
@@ -232,7 +242,7 @@ static void settle(const struct jobs *jobs, const struct event_row *row)
             continue;
         // The whole run of a per-node job is given up only if no node has started its task.
         item.is_settled = covers_tasks || node_id_equal(&item.target, &done.target) ||
-                          (job->spec.is_per_node && run_target_of(&item.target) == RUN_ANY_NODE);
+                          (run_target_of(&item.target) == RUN_ANY_NODE && is_per_node_task(jobs, job, row));
         if (item.is_settled)
             store(jobs, job, i, item);
     }

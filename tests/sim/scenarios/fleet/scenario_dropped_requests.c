@@ -150,6 +150,23 @@ static void job_for_all_nodes_is_reported_while_it_matches_none(void **state)
     scenario_end(sim);
 }
 
+// The tasks that the rollout has finished do not pass for a late start of the whole run.
+static void report_outlasts_a_change_of_the_spread(void **state)
+{
+    (void)state;
+    struct sim_job job = {.name = "work", .waits = &ON_GO, .parts.kind = SPREAD_ROLLING};
+    struct sim *sim = begin_without_n3(3, &job);
+    emit(sim, "go", SECONDS(20));
+    sim_run(sim, MINUTES(1));
+    emit(sim, "go", HOURS(1)); // supersedes the first run, and succeeds once n3 is back
+    bring_back_after(sim, SECONDS(10));
+    assert_dropped(sim, 1);
+    scenario_define(sim->nodes[0], &EVERYWHERE);
+    restart_all(sim);
+    assert_dropped(sim, 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -158,6 +175,7 @@ int main(void)
         cmocka_unit_test(request_that_ran_behind_a_partition_is_not_dropped),
         cmocka_unit_test(lost_run_that_a_later_one_replaces_is_no_problem),
         cmocka_unit_test(job_for_all_nodes_is_reported_while_it_matches_none),
+        cmocka_unit_test(report_outlasts_a_change_of_the_spread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
