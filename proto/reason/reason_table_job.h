@@ -335,7 +335,7 @@
     ROW(RETRY_DUPLICATE, BUSY, "another retry of that run was under way or had succeeded") \
     ROW(ROUND_NOT_RUN, OTHER, "round {round:number} was {outcome}[: {cause:reason}]") \
     ROW(TASK_NOT_STARTED, OTHER, "the node has no record of this run") \
-    ROW(TASK_NODE_REMOVED, OTHER, "the job no longer selects the node, which has reported no task") \
+    ROW(TASK_NODE_REMOVED, OTHER, "the job no longer selects the node") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
     ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \
     ROW(ROLLOUT_NODE_DIED, OTHER, "waits until {node}, which went offline, is back and reports success") \

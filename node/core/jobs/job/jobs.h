@@ -197,6 +197,8 @@ struct job_ranking {
     WRITTEN_BY(owner_update, bool, records_skips);
     // 0 unless it records the per-node runs that no node owes; then it changes with task_nodes_tag()
     WRITTEN_BY(owner_update, uint64_t, unowed_tag);
+    // Monotonic time since which the per-node job is known not to select this node, or 0
+    WRITTEN_BY(owner_update, uint64_t, removed_ms);
 };
 
 // Progress of this node's takeover of the job.

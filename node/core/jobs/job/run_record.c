@@ -15,8 +15,8 @@
 enum {
     FIX_MS = 1000, // time for the tasks of online nodes to show
     DRAFT_COUNT_MAX = BOUND(4096, 16),
-    REMOVED_CHECK_MS = 4000, // between checks of a run that still waits for a removed node
-    GATHER_MS = 200,         // tasks tend to end together, and one query then sees them all
+    REMOVED_CHECK_MS = 20000, // between checks of a run that still waits for a removed node
+    GATHER_MS = 200,          // tasks tend to end together, and one query then sees them all
 };
 
 void run_record_on_expiry(struct self *self, const struct job *job, const struct ledger_occurrence *run,

@@ -108,17 +108,24 @@ bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int
     return true;
 }
 
-bool task_nodes_left_silently(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+enum task_nodes_fate task_nodes_judge(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
+    if (task_nodes_are_stranded(jobs, job, at_ms))
+        return TASK_NODES_ABANDONED;
     if (!task_nodes_are_gone(jobs, job, at_ms))
-        return false;
-    for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
-        const struct job_node_outcomes *each = &outcomes_of(job)->nodes[i];
-        const struct directory_node *node = directory_find(&jobs->self->directory, &each->node);
-        if (node && each->seen.at_ms >= at_ms && task_nodes_include(jobs, job, at_ms, node))
-            return false;
+        return TASK_NODES_TAKEN;
+    const int64_t since_ms = MAX_OF(jobs->self->wall_ms - TASK_NODES_GRACE_MS, at_ms);
+    enum task_nodes_fate fate = TASK_NODES_ABANDONED;
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
+        if (!task_nodes_include(jobs, job, at_ms, node))
+            continue;
+        const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
+        if (own && own->reached_ms > at_ms)
+            return TASK_NODES_TAKEN;
+        if (!node->is_revoked && task_nodes_include(jobs, job, since_ms, node))
+            fate = TASK_NODES_UNDECIDED;
     }
-    return true;
+    return fate;
 }
 
 uint64_t task_nodes_tag(const struct jobs *jobs, const struct job *job)

@@ -16,6 +16,9 @@ struct job;
 struct jobs;
 struct node_id;
 
+// How long a run still waits for the task of a node that was removed from the job, in case that was a mistake
+enum { TASK_NODES_GRACE_MS = 5 * 60 * 1000 };
+
 // Returns true if `node` had joined by `at_ms`, and the job's selection of that time matches the labels that
 // the node had then.
 bool task_nodes_include(const struct jobs *jobs, const struct job *job, int64_t at_ms,
@@ -42,9 +45,16 @@ bool task_nodes_have_moved(const struct jobs *jobs, const struct job *job, int64
 // Returns true if every node that the job selected at `at_ms` has been offline since before then, and is no
 // longer selected. Returns false on a worker, which does not know all nodes.
 bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int64_t at_ms);
-// Returns true if the job's nodes of `at_ms` are gone, and this replica has no record that one of them wrote
-// after that time. A webhook request of that time has then probably not started.
-bool task_nodes_left_silently(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+
+enum task_nodes_fate {
+    TASK_NODES_TAKEN,     // one of its nodes is left, or has got as far as a later cause
+    TASK_NODES_UNDECIDED, // its nodes were removed less than TASK_NODES_GRACE_MS ago
+    TASK_NODES_ABANDONED, // no node will start it, so it needs a record unless it has one
+};
+// Returns what has become of a webhook request from `at_ms`, as far as this replica knows. Each node takes a
+// job's causes in order.
+enum task_nodes_fate task_nodes_judge(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+
 // Returns a number that changes with the job's nodes or their selection, and is 0 while there is no node.
 uint64_t task_nodes_tag(const struct jobs *jobs, const struct job *job);
 // Returns the reason for a run that no node owes a task in: the job matches no node, or only other ones.

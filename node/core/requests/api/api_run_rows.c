@@ -8,6 +8,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/start_time_jitter.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/query_targets.h"
@@ -113,6 +114,14 @@ static void explain_cut_off(const struct api *api, const struct history_item *du
     }
 }
 
+// Returns true if the row is a node's task, and its job on every node no longer selects that node.
+static bool is_deselected(const struct api *api, const struct history_item *due)
+{
+    const struct job *job = jobs_find_present(api->jobs, due->job);
+    return job && job->spec.is_per_node &&
+           task_nodes_is_removed(api->jobs, job, &due->key.target, api->self->wall_ms);
+}
+
 static const char *open_reason(const struct api *api, const struct history_item *due,
                                const struct history_run *run)
 {
@@ -121,6 +130,8 @@ static const char *open_reason(const struct api *api, const struct history_item 
         return REASON_CONST(RUNNING);
     if (run && run->started_ms)
         return REASON_CONST(FINISHING);
+    if (is_deselected(api, due))
+        return REASON_CONST(TASK_NODE_REMOVED);
     if (tally_task(api->ingest, due).is_offline)
         return REASON_CONST(TASK_NODE_OFFLINE);
     if (job && job->open && job->open->warning &&
@@ -242,9 +253,9 @@ static void fill_unrun_row(const struct api *api, const struct history_item *due
         row->status = task.is_offline && api->self->wall_ms > tally_deadline_ms(api->ingest, due)
                           ? tally_absent_status(api->ingest, due)
                           : task.status;
-        row->reason = tally_is_removed(api->ingest, due) ? REASON_CONST(TASK_NODE_REMOVED)
-                      : task.is_offline                  ? REASON_CONST(TASK_NODE_OFFLINE)
-                                                         : REASON_CONST(TASK_NOT_STARTED);
+        row->reason = is_deselected(api, due) ? REASON_CONST(TASK_NODE_REMOVED)
+                      : task.is_offline       ? REASON_CONST(TASK_NODE_OFFLINE)
+                                              : REASON_CONST(TASK_NOT_STARTED);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/requests/ingest/ingest.h"
+#include "node/core/scheduling/scheduler/removed_tasks.h"
 #include "proto/base/hash_index.h"
 #include "proto/peer/view_message.h"
 
@@ -78,7 +79,8 @@ static bool delete_jobs(struct ingest *ingest)
         const struct job *job = jobs_find(ingest->jobs, name);
         if (row->is_withdrawn && row->active && job && job->run_count && !node_id_is_zero(home))
             sync_send(ingest->net, home, &row->active->id.hash); // the reply has any cancellations
-        if (!row->is_withdrawn || !is_delivered || (job && job->run_count)) {
+        const bool is_in_use = job && (job->run_count || removed_tasks_are_waiting(ingest->schedule, job));
+        if (!row->is_withdrawn || !is_delivered || is_in_use) {
             is_done &= !row->is_withdrawn;
             continue;
         }

@@ -30,8 +30,7 @@
 #include "proto/record/definition.h"
 
 enum {
-    // Time for the outcome of a task to arrive after its run request has expired, its schedule has ended or
-    // its node was removed from the job
+    // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended
     GRACE_MS = 15 * 1000,
     RECORDED_MS = 12 * 1000, // by this age, a run that lacks tasks has its record
     DEFAULT_WINDOW_MS = 3600 * 1000,
@@ -161,7 +160,7 @@ int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item
 bool tally_is_removed(const struct ingest *ingest, const struct history_item *task)
 {
     const struct job *job = find_job(ingest, task);
-    const int64_t since_ms = ingest->self->wall_ms - GRACE_MS;
+    const int64_t since_ms = ingest->self->wall_ms - TASK_NODES_GRACE_MS;
     return job && history_time_ms(task) <= since_ms &&
            task_nodes_is_removed(ingest->jobs, job, &task->key.target, since_ms);
 }

@@ -24,6 +24,7 @@
 #include "node/core/scheduling/scheduler/fanout.h"
 #include "node/core/scheduling/scheduler/live_run_reports.h"
 #include "node/core/scheduling/scheduler/path_warning.h"
+#include "node/core/scheduling/scheduler/removed_tasks.h"
 #include "node/core/scheduling/scheduler/suspension_skips.h"
 #include "node/core/scheduling/scheduler/task_changes.h"
 #include "node/core/scheduling/triggers/dead_path.h"
@@ -160,6 +161,7 @@ static void maintain_job(struct core *core, struct job *job)
     lower(&next_ms, suspension_maintain(&core->schedule, job));
     task_changes_apply(&core->schedule, job);
     schedule_expire(&core->schedule, job);
+    lower(&next_ms, removed_tasks_maintain(&core->schedule, job));
     fanout_advance(&core->schedule, job);
     table_shares_count(&core->self.table.shares, &job->spec.signer, job->pending.count,
                        spread_is_at_once(job->spec.fanout_kind) ? rollout_count_tasks(&job->attempts) : 0);

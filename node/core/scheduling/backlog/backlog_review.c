@@ -127,7 +127,8 @@ bool backlog_review_unowed(struct schedule *schedule, const struct job *job, con
     table_shares_add_runs(&self->table.shares, &self->authority, &job->spec.signer,
                           1 + completions_count_own_downstream(schedule->sources, job));
     const struct reason reason = task_nodes_explain(schedule->jobs, job);
-    const char *excuse = job->spec.is_paused && job->suspension
+    // A pause only holds a webhook request back.
+    const char *excuse = job->spec.is_paused && job->suspension && task->kind != BACKLOG_DELIVERY
                              ? job->suspension->reason
                              : blackout_reason(job, task->key.trigger, stamp_wall_ms(task->stamp));
     const struct backlog_row run = {.key = attempts_parent_of(&task->key),

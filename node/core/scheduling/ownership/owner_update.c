@@ -28,6 +28,11 @@
 static void own_per_node(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && job->spec.is_per_node);
+    const struct self *self = takeovers->self;
+    if (!task_nodes_is_removed(takeovers->jobs, job, &self->id, self->wall_ms))
+        OWN(&job->ranking, removed_ms) = 0;
+    else if (!job->ranking.removed_ms)
+        OWN(&job->ranking, removed_ms) = MAX_OF(self->now_ms, UINT64_C(1));
     // Due times from before this node got the job's labels are neither caught up nor missed.
     const int64_t labelled_ms = jobs_labelled_ms(takeovers->jobs, job);
     for (size_t i = 0; labelled_ms && i < job->trigger_count; i++)
@@ -35,7 +40,7 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
-        schedule_close_deselected(takeovers->schedule, job);
+        schedule_skip_deselected(takeovers->schedule, job);
         coalesce_write_job(takeovers->runs, job->name);
         owner_state_end(job);
         return;
@@ -133,6 +138,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         schedule_job(takeovers->schedule, job);
         return;
     }
+    OWN(&job->ranking, removed_ms) = 0;
     if (jobs_takeover(job)->repeat_reason == TAKEOVER_REPEAT_RETURN ||
         !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);

@@ -14,7 +14,6 @@
 #include "node/core/jobs/job/local_due_times.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/run_version.h"
-#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/job/zone_agreement.h"
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/jobs/run/local_runs.h"
@@ -171,35 +170,16 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     }
 }
 
-// Records that this node, which the job no longer selects, does not start the attempt. It owes no task for a
-// due time after its removal.
-static void close_removed(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
-{
-    const int64_t due_ms = pending->key.due_ms;
-    const bool is_owed =
-        run_kind_of_key(&pending->key) != RUN_CALENDAR || pending->attempt > 1 ||
-        (due_ms <= schedule->self->wall_ms && task_nodes_include_self(schedule->jobs, job, due_ms));
-    const struct ledger_skip fields = {.status = is_owed ? LEDGER_MISSED : LEDGER_SKIPPED,
-                                       .reason = is_owed ? REASON_CONST(REMOVED_BEFORE_START)
-                                                         : REASON_CONST(REMOVED_BEFORE_DUE)};
-    schedule_close_due(schedule, job, &pending->key, pending->step_ms, &fields);
-}
-
-void schedule_close_deselected(struct schedule *schedule, struct job *job)
+void schedule_skip_deselected(struct schedule *schedule, struct job *job)
 {
     const struct node_id *own = &schedule->self->id;
-    if (jobs_runs_on(schedule->jobs, job, own))
+    if (!owner_state_may_start(job) || job->ranking.removed_ms || jobs_runs_on(schedule->jobs, job, own) ||
+        fleet_is_worker(schedule->fleet, own))
         return;
-    const bool is_removed = task_nodes_is_removed(schedule->jobs, job, own, schedule->self->wall_ms),
-               skips_blocks = owner_state_may_start(job) && !fleet_is_worker(schedule->fleet, own);
     for (size_t i = 0; i < job->pending.count; i++) {
-        const struct jobs_pending *pending = &job->pending.items[i];
-        if (is_removed)
-            close_removed(schedule, job, pending);
-        else if (skips_blocks && pending->step_ms)
-            schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
-        else
+        if (!job->pending.items[i].step_ms)
             continue;
+        schedule_skip(schedule, job, &job->pending.items[i], REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
         (void)jobs_remove_pending(schedule->jobs, job, i--);
     }
 }

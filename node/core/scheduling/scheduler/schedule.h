@@ -145,10 +145,10 @@ void schedule_expire(struct schedule *schedule, struct job *job);
 // Records all of the job's waiting attempts and unfinished fan-out runs as skipped. Used when the job is
 // deleted or is changed to a different kind of job. The attempts of a deleted job count as cancelled.
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
-// Closes this node's waiting attempts if an edit or a label has removed it from a job on every node, because
-// no other node takes them over. If it only lacks something that the job needs, such as a secret, they wait,
-// except for a peer's blocks of claims.
-void schedule_close_deselected(struct schedule *schedule, struct job *job);
+// Skips the tasks that this peer has claimed ahead, if it has come to lack something that their job on every
+// node needs, such as a secret. No other node takes them over. removed_tasks.h handles a node that is no
+// longer selected.
+void schedule_skip_deselected(struct schedule *schedule, struct job *job);
 // Cancels this node's claims of future due times, after a revocation has voided the job's incarnation. No
 // retired schedule covers those.
 void schedule_cancel_claims(struct schedule *schedule, struct job *job);

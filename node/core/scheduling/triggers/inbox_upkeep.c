@@ -21,7 +21,8 @@
 
 enum {
     RETRY_MS = 1000,
-    ORPHAN_MS = 60 * 1000, // time for the owner to record orphaned requests, before another holder does
+    UNDECIDED_MS = 10 * 1000, // between reviews of a request whose nodes may yet come back
+    ORPHAN_MS = 60 * 1000,    // time for the owner to record orphaned requests, before another holder does
     MISSING_JOB_MS =
         HOUR_MS, // time for a job that was not deleted to come back, as after a repair of the disk
 };
@@ -132,6 +133,18 @@ static bool abandon_orphans(struct inbox *inbox)
 
 // --- broadcasts whose nodes are gone ---
 
+// Has the request recorded if no node will run it. Returns 0, or the time in ms after which to ask again.
+static uint64_t review_request(struct schedule *schedule, const struct job *job, struct backlog_row *row)
+{
+    const enum task_nodes_fate fate = task_nodes_judge(schedule->jobs, job, stamp_wall_ms(row->stamp));
+    if (fate == TASK_NODES_UNDECIDED)
+        return UNDECIDED_MS;
+    if (fate == TASK_NODES_TAKEN || !DELIVERY_RUNS_SOURCE.bind(schedule, job, row))
+        return 0;
+    DELIVERY_RUNS_SOURCE.restore(schedule, job, row);
+    return backlog_review_unowed(schedule, job, row) ? 0 : RETRY_MS;
+}
+
 static void record_stranded(const struct inbox_read *read)
 {
     struct inbox *inbox = read->inbox;
@@ -147,14 +160,11 @@ static void record_stranded(const struct inbox_read *read)
     for (struct bytes rest = buffer_view(&read->rows), each;
          inbox_next_record(&rest, &each) && backlog_row_decode(each, &row);) {
         const struct range range = delivery_of_row(&row).range;
-        if (task_nodes_left_silently(schedule->jobs, job, stamp_wall_ms(row.stamp)) &&
-            DELIVERY_RUNS_SOURCE.bind(schedule, job, &row)) {
-            DELIVERY_RUNS_SOURCE.restore(schedule, job, &row);
-            if (!backlog_review_unowed(schedule, job, &row)) {
-                inbox->runs.review_ms = schedule->self->now_ms + RETRY_MS;
-                covered.until = range.from;
-                break;
-            }
+        const uint64_t wait_ms = review_request(schedule, job, &row);
+        if (wait_ms) {
+            inbox->runs.review_ms = schedule->self->now_ms + wait_ms;
+            covered.until = range.from;
+            break;
         }
         covered.until = range.until;
     }

@@ -39,7 +39,7 @@ static void remove_n3(struct stage *stage, enum way way)
         scenario_relabel(nodes[0], nodes[2], stage->is_worker, (struct label){"edge", "no"});
     else
         scenario_expel(nodes[0], nodes[2]);
-    sim_run(stage->sim, SECONDS(40));
+    sim_run(stage->sim, way == BY_EXPULSION ? SECONDS(40) : MINUTES(6));
 }
 
 // Checks that the chain has stopped, and that `status` says so also without its dropped events.
@@ -91,6 +91,7 @@ static void node_that_died_in_its_task_is_not_awaited(void **state)
     remove_n3(&stage, BY_EDIT);
     assert_stopped(stage.sim, 1, 0);
     bring_back_after(stage.sim, 0);
+    sim_run(stage.sim, MINUTES(4));
     assert_int_not_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_OPEN);
     dismiss(stage.sim); // the event that n3 has lost
     assert_next_run_clears(stage.sim);
@@ -171,6 +172,70 @@ static void later_due_times_succeed_without_the_node(void **state)
     }
 }
 
+static void mistype_label(const struct stage *stage, uint64_t for_ms)
+{
+    struct sim_node *const *nodes = stage->sim->nodes;
+    scenario_relabel(nodes[0], nodes[2], stage->is_worker, (struct label){"edge", "yse"});
+    sim_run(stage->sim, for_ms);
+    scenario_relabel(nodes[0], nodes[2], stage->is_worker, EDGE);
+}
+
+static void queued_tasks_outlast_a_typo(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "for=30000";
+        job.work[1] = "slow-node=3";
+        struct stage stage = begin_stage(job, is_worker);
+        for (int i = 0; i < 5; i++)
+            emit(stage.sim, "go", HOURS(5));
+        mistype_label(&stage, MINUTES(3));
+        sim_run(stage.sim, MINUTES(7));
+        assert_int_equal(scenario_starts(stage.sim, "work"), 15);
+        assert_int_equal(scenario_starts(stage.sim, "ship"), 5);
+        assert_named(stage.sim, false);
+        scenario_end(stage.sim);
+    }
+}
+
+static void due_time_outlasts_a_typo_just_before_it(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        const struct sim_job job = {
+            .name = "work", .at_ms = scenario_time("2026-09-22 10:02:00"), .spread = DEFINITION_SPREAD_ALL};
+        struct stage stage = begin_stage(job, is_worker);
+        sim_run(stage.sim, (uint64_t)(job.at_ms - sim_node_wall_ms(stage.sim->nodes[0])) - 1800);
+        mistype_label(&stage, 1100);
+        sim_run(stage.sim, MINUTES(1));
+        assert_int_equal(scenario_starts(stage.sim, "work"), 3);
+        assert_int_equal(scenario_starts(stage.sim, "ship"), 1);
+        scenario_end(stage.sim);
+    }
+}
+
+static void removed_node_closes_its_tasks_after_a_restart(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "for=30000";
+        job.work[1] = "slow-node=3";
+        struct stage stage = begin_stage(job, is_worker);
+        emit(stage.sim, "go", HOURS(5));
+        emit(stage.sim, "go", HOURS(5));
+        scenario_relabel(stage.sim->nodes[0], stage.sim->nodes[2], is_worker, (struct label){"edge", "no"});
+        sim_run(stage.sim, MINUTES(1));
+        sim_node_kill(stage.sim->nodes[2]);
+        bring_back_after(stage.sim, SECONDS(5));
+        sim_run(stage.sim, MINUTES(5));
+        assert_int_not_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_OPEN);
+        assert_stopped(stage.sim, 2, 1);
+        scenario_end(stage.sim);
+    }
+}
+
 static void post(struct sim *sim, uint8_t id)
 {
     struct sim_answer *answer =
@@ -178,17 +243,43 @@ static void post(struct sim *sim, uint8_t id)
     assert_int_equal(sim_client_response(sim, answer), WEBHOOK_ACCEPTED);
 }
 
+static const struct definition_trigger HOOK = {.kind = DEFINITION_EVENT, .name = "main/work"};
+static const struct sim_job HOOKED = {.name = "work",
+                                      .waits = &HOOK,
+                                      .work = {"for=5000"},
+                                      .node = "n3",
+                                      .spread = DEFINITION_SPREAD_ALL,
+                                      .webhook = {.gateways = "n1", .port = 5281}};
+
+// The worker has claimed only the first few of them.
+static void each_request_that_waits_on_a_worker_runs_or_is_missed(void **state)
+{
+    (void)state;
+    for (int is_typo = 0; is_typo < 2; is_typo++) {
+        struct stage stage = begin_stage(HOOKED, true);
+        for (uint8_t id = 1; id <= 8; id++)
+            post(stage.sim, id);
+        sim_run(stage.sim, SECONDS(1));
+        stage.job.node = "n2";
+        if (is_typo)
+            mistype_label(&stage, MINUTES(2));
+        else
+            scenario_define(stage.sim->nodes[0], &stage.job);
+        sim_run(stage.sim, MINUTES(7));
+        const struct report report = ask(stage.sim->nodes[0], CONTROL_RUNS);
+        assert_int_equal(report.run_count, 8);
+        assert_int_equal(report.status, is_typo ? LEDGER_OK : LEDGER_MISSED);
+        assert_int_equal(scenario_starts(stage.sim, "work"), is_typo ? 8 : 1);
+        scenario_end(stage.sim);
+    }
+}
+
 // The job is moved before the death of its only node is noticed. The request that has run gets no second row.
 static void webhook_request_for_a_dying_node_is_missed(void **state)
 {
     (void)state;
-    static const struct definition_trigger HOOK = {.kind = DEFINITION_EVENT, .name = "main/work"};
     for (int is_worker = 0; is_worker < 2; is_worker++) {
-        struct sim_job job = EVERYWHERE;
-        job.waits = &HOOK;
-        job.node = "n3";
-        job.webhook = (struct definition_webhook){.gateways = "n1", .port = 5281};
-        struct stage stage = begin_stage(job, is_worker);
+        struct stage stage = begin_stage(HOOKED, is_worker);
         post(stage.sim, 1);
         sim_run(stage.sim, SECONDS(10));
         sim_node_power_cut(stage.sim->nodes[2]);
@@ -197,7 +288,7 @@ static void webhook_request_for_a_dying_node_is_missed(void **state)
         scenario_define(stage.sim->nodes[0], &stage.job);
         sim_run(stage.sim, MINUTES(1));
         sim_node_switch_on(stage.sim->nodes[2]);
-        sim_run(stage.sim, MINUTES(3));
+        sim_run(stage.sim, MINUTES(6));
         const struct report report = ask(stage.sim->nodes[0], CONTROL_RUNS);
         assert_int_equal(report.run_count, 2);
         assert_int_equal(report.status, LEDGER_MISSED);
@@ -228,6 +319,10 @@ int main(void)
         cmocka_unit_test(online_node_closes_its_queued_task),
         cmocka_unit_test(online_node_closes_its_retry),
         cmocka_unit_test(later_due_times_succeed_without_the_node),
+        cmocka_unit_test(queued_tasks_outlast_a_typo),
+        cmocka_unit_test(due_time_outlasts_a_typo_just_before_it),
+        cmocka_unit_test(removed_node_closes_its_tasks_after_a_restart),
+        cmocka_unit_test(each_request_that_waits_on_a_worker_runs_or_is_missed),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
         cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
     };
