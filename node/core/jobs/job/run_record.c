@@ -13,10 +13,11 @@
 #include <string.h>
 
 enum {
-    FIX_MS = 1000, // time for the tasks of online nodes to show
-    DRAFT_COUNT_MAX = BOUND(4096, 16),
-    REMOVED_CHECK_MS = 20000, // between checks of a run that still waits for a removed node
-    GATHER_MS = 200,          // tasks tend to end together, and one query then sees them all
+    FIX_MS = 1000,                     // time for the tasks of online nodes to show
+    DRAFT_COUNT_MAX = BOUND(4096, 16), // a further run gets no record,
+    DRAFT_JOB_COUNT = BOUND(64, 4),    // if its job has this many
+    REMOVED_CHECK_MS = 20000,          // between checks of a run that still waits for a removed node
+    GATHER_MS = 200,                   // tasks tend to end together, and one query then sees them all
 };
 
 void run_record_on_expiry(struct self *self, const struct job *job, const struct ledger_occurrence *run,
@@ -27,6 +28,19 @@ void run_record_on_expiry(struct self *self, const struct job *job, const struct
         has_record |= outcomes_of(job)->nodes[i].owed[1].at_ms != 0;
     if (has_record)
         inquiry_open(self, INQUIRY_EXPIRED_RUN, run, delay_ms, 0);
+}
+
+// Returns true unless there are `total_count` inquiries of the kind, and `job_count` of them are the job's.
+// So a node that floods its own jobs with runs takes no room from the others.
+static bool has_room(const struct self *self, enum inquiry_kind kind, const char *job, size_t total_count,
+                     size_t job_count)
+{
+    const struct inquiry *inquiry = NULL;
+    for (size_t count = 0; count < job_count; count++)
+        if (self->inquiries.queues[kind].count < total_count ||
+            !(inquiry = inquiry_next(self, kind, job, inquiry)))
+            return true;
+    return false;
 }
 
 // Returns true if the row shows a run that may need a record. A due time that was claimed long ago has its
@@ -99,7 +113,7 @@ void run_record_on_row(struct jobs *jobs, const struct event_row *row)
     run.target = (struct node_id){{0}};
     struct inquiry *inquiry = inquiry_find(self, INQUIRY_RUN_RECORD, &run);
     if (!inquiry && begins_run(self, row) &&
-        self->inquiries.queues[INQUIRY_RUN_RECORD].count < DRAFT_COUNT_MAX)
+        has_room(self, INQUIRY_RUN_RECORD, job->name, DRAFT_COUNT_MAX, DRAFT_JOB_COUNT))
         inquiry = open_draft(self, &run, row);
     if (inquiry)
         run_record_add_row(inquiry, row);
@@ -115,12 +129,7 @@ struct summaries_item *summaries_open(struct self *self, struct ledger_occurrenc
 
 bool summaries_has_room(const struct self *self, const char *job)
 {
-    const struct inquiry *inquiry = NULL;
-    for (size_t count = 0; count < SUMMARIES_JOB_COUNT; count++)
-        if (self->inquiries.queues[INQUIRY_SUMMARY].count < SUMMARIES_COUNT_MAX ||
-            !(inquiry = inquiry_next(self, INQUIRY_SUMMARY, job, inquiry)))
-            return true;
-    return false;
+    return has_room(self, INQUIRY_SUMMARY, job, SUMMARIES_COUNT_MAX, SUMMARIES_JOB_COUNT);
 }
 
 void summaries_note(struct self *self, const struct event_row *row)

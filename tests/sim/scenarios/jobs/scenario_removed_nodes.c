@@ -1,5 +1,6 @@
 // scenario_removed_nodes.c - a node leaves a `--spread all` job while a run still waits for its task.
 #include "tests/sim/scenarios/jobs/missed_work.h"
+#include "tests/sim/world/sim_malicious.h"
 #include "tests/sim/world/sim_report.h"
 
 static const struct label EDGE = {"edge", "yes"};
@@ -310,6 +311,37 @@ static void status_explains_a_job_that_is_narrowed_to_one_worker(void **state)
     scenario_end(stage.sim);
 }
 
+// A worker claims thousands of runs of its own job. Without its record, the run of `work` would forget n3.
+static void flood_of_another_job_hides_no_expelled_node(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(3, 3, 1, "2026-09-22 10:00:00");
+    struct sim_node *worker = sim->nodes[3];
+    scenario_define(sim->nodes[0], &EVERYWHERE);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ship", .waits = &AFTER_WORK});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ping",
+                                                     .every_ms = HOURS(24),
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .workers = DEFINITION_WORKERS_YES});
+    sim_run(sim, SECONDS(10));
+    sim_node_kill(sim->nodes[2]);
+    sim_run(sim, SECONDS(15));
+    const int64_t first_ms = sim_node_wall_ms(worker) + (int64_t)SECONDS(50);
+    for (int i = 0; i < 4200; i++) {
+        struct ledger_claim claim = {.occurrence = sim_malicious_due(worker, "main/ping", first_ms + i)};
+        claim.occurrence.target = worker->identity->id;
+        sim_malicious_claim(worker, sim->nodes[0], &claim);
+        sim_malicious_claim(worker, sim->nodes[1], &claim);
+        sim_run(sim, 1);
+    }
+    emit(sim, "go", HOURS(1));
+    sim_run(sim, SECONDS(20));
+    scenario_expel(sim->nodes[0], sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    assert_one_run(sim, LEDGER_MISSED, 3);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +357,7 @@ int main(void)
         cmocka_unit_test(each_request_that_waits_on_a_worker_runs_or_is_missed),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
         cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
+        cmocka_unit_test(flood_of_another_job_hides_no_expelled_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
