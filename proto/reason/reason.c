@@ -315,7 +315,15 @@ struct rendering {
 
 static void render(struct rendering *rendering, const char *packed);
 
-static void render_argument(struct rendering *rendering, struct argument argument)
+// Returns true if a shell passes the text on as one word, and katydid does not take that for an option.
+static bool is_plain_word(const char *text)
+{
+    static const char ALLOWED[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:+@";
+    return text[0] != '-' && !text[strspn(text, ALLOWED)];
+}
+
+// Any node can sign a reason with any arguments, so within an advised command only a name is shown.
+static void render_argument(struct rendering *rendering, struct argument argument, bool is_in_command)
 {
     struct reason_text value = text_of(argument.value);
     int64_t number = number_of(argument.value);
@@ -333,7 +341,8 @@ static void render_argument(struct rendering *rendering, struct argument argumen
         duration_print((uint64_t)MAX_OF(number, 0), value.text);
     else if (argument.type == NUMBER)
         snprintf(value.text, sizeof value.text, "%" PRId64, number);
-    buffer_add_text(&rendering->out, argument.type == JOB ? name_short_job(value.text) : value.text);
+    const char *text = argument.type == JOB ? name_short_job(value.text) : value.text;
+    buffer_add_text(&rendering->out, is_in_command && !is_plain_word(text) ? "NAME" : text);
 }
 
 // Renders one clause of a reason from its message template. An optional part of the template is omitted if
@@ -341,15 +350,18 @@ static void render_argument(struct rendering *rendering, struct argument argumen
 static void render_clause(struct rendering *rendering, const char *clause)
 {
     const char *at = template_of(reason_code(clause));
+    bool is_in_command = false;
     if (reason_code(clause) == REASON_UNKNOWN)
         buffer_add_text(&rendering->out, reason_name(clause).text);
     for (; *at && !(*at == '|' && rendering->omits_advice); at++) {
         if (strchr("^@", *at) && !strchr(at, '`'))
             break;
+        if (*at == '`')
+            is_in_command = !is_in_command && strncmp(at + strspn(at, "`^@"), "katydid ", 8) == 0;
         if (*at == '[' && !find_argument(clause, read_parameter(strchr(at, '{')).name).value.size)
             at = strchr(at, ']');
         else if (*at == '{' && at[1] != '?')
-            render_argument(rendering, find_argument(clause, read_parameter(at).name));
+            render_argument(rendering, find_argument(clause, read_parameter(at).name), is_in_command);
         else if (!strchr("{[]|^@", *at))
             buffer_add_u8(&rendering->out, (uint8_t)*at);
         if (*at == '{')

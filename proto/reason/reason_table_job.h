@@ -223,6 +223,7 @@
     ROW(WAITS_FOR_TIME, OTHER, "the end of its delay") \
     ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
+    ROW(WAITS_FOR_SELECTION, OTHER, "the job to select this node again") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
     ROW(WAITS_FOR_GATEWAY, OTHER, "its gateway, or a majority of the peers") \
     ROW(WAITS_FOR_FILES, OTHER, "its files[ ({percent:number}% received)]") \

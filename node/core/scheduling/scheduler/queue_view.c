@@ -296,7 +296,8 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
         if (!is_held_back(job, pending))
             continue;
         emit_held(schedule, view, job, pending,
-                  pending->parked_for              ? (enum reason_code)pending->parked_for
+                  job->ranking.removed_ms          ? REASON_WAITS_FOR_SELECTION
+                  : pending->parked_for            ? (enum reason_code)pending->parked_for
                   : pending->cause == FRAME_QUEUED ? WAITS_FOR[pending->progress.hold]
                                                    : REASON_WAITS_FOR_TIME);
         count++;

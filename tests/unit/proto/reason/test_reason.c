@@ -56,6 +56,17 @@ static void a_text_argument_cannot_forge_a_clause(void **state)
     assert_string_equal(reason_text(reason.packed).text, "paused by a?: ??DRAINED??");
 }
 
+static void an_argument_cannot_extend_an_advised_command(void **state)
+{
+    (void)state;
+    assert_non_null(strstr(reason_text(reason_make(REASON_SIGNER_REVOKED, "ci-2").packed).text,
+                           "`katydid key revoke ci-2 --adopt`"));
+    const char *const forged[] = {"ci; echo hello", "$(echo)", "--restore"};
+    for (size_t i = 0; i < sizeof forged / sizeof *forged; i++)
+        assert_non_null(strstr(reason_text(reason_make(REASON_SIGNER_REVOKED, forged[i]).packed).text,
+                               "`katydid key revoke NAME --adopt`"));
+}
+
 static void long_arguments_are_cut_between_characters(void **state)
 {
     (void)state;
@@ -166,6 +177,7 @@ int main(void)
         cmocka_unit_test(optional_parts_are_omitted),
         cmocka_unit_test(clauses_are_joined_and_found),
         cmocka_unit_test(a_text_argument_cannot_forge_a_clause),
+        cmocka_unit_test(an_argument_cannot_extend_an_advised_command),
         cmocka_unit_test(long_arguments_are_cut_between_characters),
         cmocka_unit_test(a_long_argument_does_not_displace_the_rest),
         cmocka_unit_test(a_clock_gets_only_printable_times),
