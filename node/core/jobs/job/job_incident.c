@@ -38,20 +38,14 @@ void incident_load(struct jobs *jobs, const char *key, struct bytes value)
         outbox_write_meta(&self->outbox, key, (struct bytes){0});
 }
 
-// Returns true if a task has succeeded since a run lost one of its nodes. Each node reports its own failures.
-static bool is_made_up_for(const struct job_outcomes *outcomes)
-{
-    for (size_t i = 0; outcomes->incident_why == REASON_SUMMARY_NODE_REMOVED && i < outcomes->node_count; i++)
-        if (outcomes->nodes[i].good_ms > outcomes->incident_ms)
-            return true;
-    return false;
-}
-
 int64_t incident_find_problem(const struct self *self, const struct job *job, struct reason *ret)
 {
     const int64_t at_ms = outcomes_of(job)->incident_ms;
-    if (at_ms <= self->wall_ms - REPORT_MS || at_ms <= stamp_wall_ms(job->row->active->stamp) ||
-        is_made_up_for(outcomes_of(job)))
+    if (at_ms <= self->wall_ms - REPORT_MS || at_ms <= stamp_wall_ms(job->row->active->stamp))
+        return 0;
+    // A later run makes up for it, since each node reports its own failures.
+    if (outcomes_of(job)->incident_why == REASON_SUMMARY_NODE_REMOVED &&
+        outcomes_last_good_task_ms(job) > at_ms)
         return 0;
     *ret = reason_make(outcomes_of(job)->incident_why);
     return at_ms;

@@ -356,6 +356,14 @@ const struct job_node_outcomes *outcomes_find_node(const struct job *job, const 
     return sorted_lookup(SORTED(all->nodes, all->node_count, sorted_by_node), node);
 }
 
+int64_t outcomes_last_good_task_ms(const struct job *job)
+{
+    int64_t good_ms = 0;
+    for (size_t i = 0; i < outcomes_of(job)->node_count; i++)
+        good_ms = MAX_OF(good_ms, outcomes_of(job)->nodes[i].good_ms);
+    return good_ms;
+}
+
 static struct job_node_outcomes *get_node(struct job *job, const struct node_id *node)
 {
     struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;

@@ -109,6 +109,8 @@ const struct job_owed_task *outcomes_find_missed(const struct job *job, const st
 void outcomes_end_per_node(struct job *job);
 // Returns the outcomes of a node's tasks, or NULL if none is known.
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node);
+// Returns the due time of the latest task that has succeeded on any node, or 0.
+int64_t outcomes_last_good_task_ms(const struct job *job);
 // Notes that the node's latest outcomes were requested from disk.
 void outcomes_set_recalled(struct job *job, const struct node_id *node);
 

@@ -395,7 +395,8 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
     if (!is_ok && is_ok_awaited && !gaps.has_failure && !gaps.has_unreached &&
         item->began_ms <= history_start_ms(ingest, job, deleted_ms))
         give_up(ingest, inquiry, REASON_SUMMARY_PRUNED);
-    else if (is_ok_awaited && gaps.has_removed && !gaps.has_current)
+    else if (is_ok_awaited && gaps.has_removed && !gaps.has_current &&
+             outcomes_last_good_task_ms(job) <= MAX_OF(gaps.ended_ms, item->began_ms))
         give_up(ingest, inquiry, REASON_SUMMARY_NODE_REMOVED);
     write_summary(ingest, inquiry, run);
     return true;

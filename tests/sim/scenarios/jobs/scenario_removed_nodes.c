@@ -101,6 +101,23 @@ static void node_that_died_in_its_task_is_not_awaited(void **state)
     scenario_end(stage.sim);
 }
 
+static void run_after_the_removal_makes_up_for_the_one_that_still_waits(void **state)
+{
+    (void)state;
+    struct stage stage = begin_stage(EVERYWHERE, false);
+    sim_node_kill(stage.sim->nodes[2]);
+    emit(stage.sim, "go", HOURS(5));
+    stage.job.not_node = "n3";
+    scenario_define(stage.sim->nodes[0], &stage.job);
+    sim_run(stage.sim, SECONDS(20));
+    emit(stage.sim, "go", HOURS(5));
+    sim_run(stage.sim, MINUTES(6));
+    assert_int_equal(scenario_starts(stage.sim, "tidy"), 2);
+    assert_int_equal(scenario_starts(stage.sim, "ship"), 1);
+    assert_false(ask(stage.sim->nodes[0], CONTROL_STATUS).is_named);
+    scenario_end(stage.sim);
+}
+
 static void node_that_is_selected_again_completes_the_run(void **state)
 {
     (void)state;
@@ -347,6 +364,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(offline_node_is_not_awaited),
         cmocka_unit_test(node_that_died_in_its_task_is_not_awaited),
+        cmocka_unit_test(run_after_the_removal_makes_up_for_the_one_that_still_waits),
         cmocka_unit_test(node_that_is_selected_again_completes_the_run),
         cmocka_unit_test(online_node_closes_its_queued_task),
         cmocka_unit_test(online_node_closes_its_retry),
