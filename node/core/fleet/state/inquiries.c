@@ -10,7 +10,8 @@
 #include <string.h>
 
 enum { CLAIMS_DELAY_MS = 10 * 1000 }; // time for the last records to arrive
-enum { STEPS_PER_TRIGGER = 16 };      // a key's share of INQUIRY_STEP
+enum { JOB_LANE_COUNT = 64 };
+enum { STEPS_PER_TRIGGER = 16 }; // a key's share of INQUIRY_STEP
 
 static int compare(const struct tree_node *node, const void *key)
 {
@@ -145,8 +146,10 @@ struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
 void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key)
 {
     struct inquiry_queue *queue = &self->inquiries.queues[inquiry->kind];
-    const struct node_id owner = key && trigger_limit(self, key) ? *key : (struct node_id){{0}};
-    struct inquiry_lane *lane = FIND_BY(queue->lanes, queue->lane_count, key, &owner);
+    inquiry->lane = key && trigger_limit(self, key)
+                        ? bytes_load(key->b, 8) | JOB_LANE_COUNT
+                        : short_hash(self->id.b, bytes_of_text(inquiry->subject.job)) % JOB_LANE_COUNT;
+    struct inquiry_lane *lane = FIND_BY(queue->lanes, queue->lane_count, id, &inquiry->lane);
     inquiry->state = INQUIRY_QUEUED;
     inquiry->next = NULL;
     if (lane) {
@@ -154,18 +157,46 @@ void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct no
         lane->last = inquiry;
     } else {
         *APPEND(queue->lanes, queue->lane_count, queue->lane_capacity) =
-            (struct inquiry_lane){owner, inquiry, inquiry};
+            (struct inquiry_lane){inquiry->lane, inquiry, inquiry};
     }
 }
 
-struct inquiry *inquiry_dequeue(struct inquiry_queue *queue)
+static size_t count_asking(const struct inquiry_queue *queue, uint64_t lane)
 {
-    const struct inquiry_lane lane = queue->lanes[0];
-    queue->lane_count--;
-    memmove(queue->lanes, queue->lanes + 1, queue->lane_count * sizeof lane);
+    size_t count = 0;
+    for (const struct inquiry *each = queue->asking; each; each = each->next)
+        count += each->lane == lane;
+    return count;
+}
+
+struct inquiry *inquiry_dequeue(struct inquiry_queue *queue, size_t limit)
+{
+    size_t at = 0;
+    while (at < queue->lane_count && count_asking(queue, queue->lanes[at].id) >= limit)
+        at++;
+    if (at == queue->lane_count)
+        return NULL;
+    const struct inquiry_lane lane = queue->lanes[at];
+    SORTED_REMOVE(queue->lanes, queue->lane_count, at);
     if (lane.first->next)
-        queue->lanes[queue->lane_count++] = (struct inquiry_lane){lane.key, lane.first->next, lane.last};
+        queue->lanes[queue->lane_count++] = (struct inquiry_lane){lane.id, lane.first->next, lane.last};
     return lane.first;
+}
+
+void inquiry_begin_query(struct self *self, struct inquiry *inquiry)
+{
+    struct inquiry_queue *queue = &self->inquiries.queues[inquiry->kind];
+    inquiry->asked_ms = self->now_ms;
+    inquiry->next = queue->asking;
+    queue->asking = inquiry;
+}
+
+void inquiry_end_query(struct self *self, struct inquiry *inquiry)
+{
+    struct inquiry **link = &self->inquiries.queues[inquiry->kind].asking;
+    for (; *link != inquiry; link = &(*link)->next)
+        assert(*link);
+    *link = inquiry->next;
 }
 
 void inquiry_open_cause(struct self *self, const struct ledger_occurrence *run,

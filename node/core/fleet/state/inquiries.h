@@ -45,7 +45,9 @@ struct inquiry {
     struct ledger_occurrence subject; // has only the fields that the kind needs
     enum inquiry_state state;
     struct timeout timer;
-    struct inquiry *next;  // in its lane
+    struct inquiry *next;  // in its lane, or among those that are asking
+    uint64_t lane;         // the id of the lane that it was last queued in
+    uint64_t asked_ms;     // monotonic time at which its query began
     struct node_id payer;  // the key whose share it counts towards, or zero
     uint64_t woken_ms;     // monotonic time of the last inquiry_open()
     uint64_t return_count; // that of membership/contact_history.h when the query began
@@ -55,16 +57,19 @@ struct inquiry {
     void *detail, *list;   // owned, for the kind's own use
 };
 
-struct inquiry_lane {   // never empty
-    struct node_id key; // that has signed the jobs; zero for all keys whose jobs have no limits
+// A key with limits has one lane. The jobs of all other keys are hashed to a few more, so that a job whose
+// node is slow to answer holds up few others. Source: McKenney, "Stochastic Fairness Queueing" (1990).
+struct inquiry_lane { // never empty
+    uint64_t id;
     struct inquiry *first, *last;
 };
 
 struct inquiry_queue {          // of one kind
     struct inquiry_lane *lanes; // owned; they take turns, so that no key can hold up the others
     size_t lane_count, lane_capacity;
-    size_t count, asking_count; // `count` includes those that rest
-    uint64_t rest_ms;           // monotonic time before which no further query starts
+    struct inquiry *asking; // those whose query is in progress
+    size_t count;           // includes those that rest
+    uint64_t rest_ms;       // monotonic time before which no further query starts
 };
 
 struct inquiry_survey {                 // what reconcile/reconciler.h has last seen
@@ -131,7 +136,11 @@ struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
 bool inquiry_share_is_used_up(const struct self *self, const struct node_id *key);
 // Queues an inquiry about a job of `key`, which is NULL if the job is unknown.
 void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key);
-struct inquiry *inquiry_dequeue(struct inquiry_queue *queue); // the queue must have a lane
+// Takes the next inquiry from a lane with fewer than `limit` queries in progress. Returns NULL if there is
+// none.
+struct inquiry *inquiry_dequeue(struct inquiry_queue *queue, size_t limit);
+void inquiry_begin_query(struct self *self, struct inquiry *inquiry); // adds it to `asking`
+void inquiry_end_query(struct self *self, struct inquiry *inquiry);
 // Opens an INQUIRY_CAUSE, unless there is one. Copies the packed reason to its `list`.
 void inquiry_open_cause(struct self *self, const struct ledger_occurrence *run,
                         const struct inquiry_cause *cause, const char *reason, uint64_t delay_ms);

@@ -32,7 +32,7 @@ struct inquiry_rule {
     // How often a query is repeated because an online node has not answered. A wrong skip record is outranked
     // by the result when that arrives, so only a rule that can start or end a run needs UINT32_MAX.
     uint32_t patience_count;
-    size_t parallel_count; // queries in progress at once
+    size_t parallel_count; // queries in progress at once, not counting the slow ones of other lanes
     uint64_t interval_ms;  // least time between two queries
     uint64_t wait_min_ms,
         wait_max_ms; // bounds of the pause, which grows with the time since the last inquiry_open()

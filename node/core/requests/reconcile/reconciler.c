@@ -15,6 +15,7 @@ enum {
     NOT_READY_MS = 1000,
     // Time after an expiry in which a last claim arrives, and a node that has just failed is declared dead
     GRACE_MS = 20 * 1000,
+    SLOW_MS = 250, // after this, a query holds up only its own lane
     REST_ROW_COUNT = 64,
     REST_MS = 50, // a large answer is followed by a pause for each of this many rows
 };
@@ -108,7 +109,7 @@ static void ask(struct ingest *ingest, struct inquiry *inquiry)
         conclude(ingest, inquiry, next);
         return;
     }
-    ingest->self->inquiries.queues[inquiry->kind].asking_count++;
+    inquiry_begin_query(ingest->self, inquiry);
     inquiry->return_count = ingest->fleet->contacts.return_count;
     struct answer *answer = query_start(ingest, query.filter, query.reach, on_answer, inquiry);
     answer->on_row = on_row;
@@ -131,8 +132,8 @@ static void on_answer(void *context, struct answer *answer)
     struct ingest *ingest = inquiry->context;
     const struct inquiry_rule *rule = RULES[inquiry->kind];
     struct inquiry_queue *queue = &ingest->self->inquiries.queues[inquiry->kind];
-    assert(inquiry->state >= INQUIRY_ASKING && queue->asking_count > 0);
-    queue->asking_count--;
+    assert(inquiry->state >= INQUIRY_ASKING);
+    inquiry_end_query(ingest->self, inquiry);
     queue->rest_ms =
         MAX_OF(queue->rest_ms, ingest->self->now_ms + answer->history.count / REST_ROW_COUNT * REST_MS);
     if (queue->lane_count)
@@ -153,15 +154,27 @@ static void on_answer(void *context, struct answer *answer)
         conclude(ingest, inquiry, next);
 }
 
+// Returns the monotonic time from which fewer than `limit` queries are in progress and not yet slow.
+static uint64_t vacant_ms(const struct inquiry_queue *queue, size_t limit)
+{
+    const struct inquiry *each = queue->asking; // the latest comes first
+    for (size_t count = 1; each && count < limit; count++)
+        each = each->next;
+    return each ? each->asked_ms + SLOW_MS : 0;
+}
+
 static void serve_queue(struct ingest *ingest, struct inquiry_queue *queue, const struct inquiry_rule *rule)
 {
     struct self *self = ingest->self;
-    for (size_t count = 0; queue->lane_count && queue->asking_count < rule->parallel_count; count++) {
-        if (self->now_ms < queue->rest_ms || count == STEP_COUNT) {
-            plan_queries(ingest, MAX_OF(queue->rest_ms, self->now_ms + 1));
+    for (size_t count = 0; queue->lane_count; count++) {
+        const uint64_t from_ms = MAX_OF(queue->rest_ms, vacant_ms(queue, rule->parallel_count));
+        if (self->now_ms < from_ms || count == STEP_COUNT) {
+            plan_queries(ingest, MAX_OF(from_ms, self->now_ms + 1));
             return;
         }
-        struct inquiry *inquiry = inquiry_dequeue(queue);
+        struct inquiry *inquiry = inquiry_dequeue(queue, rule->parallel_count);
+        if (!inquiry)
+            return;
         const uint64_t steps = self->effort.calendar_steps;
         inquiry->state = INQUIRY_ASKING;
         timer_stop(&self->timers, &inquiry->timer);
