@@ -154,14 +154,14 @@ static void store(struct backlogs *backlogs, struct backlog_item *item)
 }
 
 // Returns true if the row's run may have left memory, or be older than what this process has loaded. The runs
-// of events and requests that are still valid are always loaded.
+// of events and requests that are still valid are always loaded, if their job was known at startup.
 static bool may_be_on_disk_only(const struct self *self, const struct job *job, const struct backlog_row *row)
 {
     const int64_t at_ms = stamp_wall_ms(row->stamp), up_ms = (int64_t)(self->now_ms - self->booted_ms);
     if ((row->kind == BACKLOG_UPSTREAM || row->kind == BACKLOG_MEMBER) &&
         at_ms < self->wall_ms - up_ms - CLOCK_LOADED_MS)
         return true;
-    return finished_may_lack(job->attempts.finished, at_ms);
+    return at_ms < job->spec.received_ms || finished_may_lack(job->attempts.finished, at_ms);
 }
 
 void backlog_note_stored(struct backlogs *backlogs, struct job *job, struct backlog_row row)

@@ -449,7 +449,7 @@ static void add_seen(struct job *job, const struct job_owed_task *task, const st
 {
     struct job_node_outcomes *node = get_node(job, &row->signer);
     const struct job_owed_task *missed = outcomes_find_missed(job, node, task->at_ms);
-    if (row->kind == EVENT_ROW_CLAIM && !row->is.claim.occurrence.due_ms)
+    if (row->kind == EVENT_ROW_CLAIM && run_kind_of(&row->is.claim.occurrence) == RUN_EVENT)
         node->reached_ms = MAX_OF(node->reached_ms, MIN_OF(row->is.claim.root.time_ms, task->at_ms));
     if (task->at_ms >= node->seen.at_ms &&
         !(row_status(row) == LEDGER_SKIPPED && missed && missed->cause != task->cause))

@@ -39,7 +39,7 @@ struct job_node_outcomes {        // one node's tasks of a job that runs, or ran
     struct job_last outage;       // the latest task that did not run because the node was offline
     int64_t good_ms;              // due time of the latest success, or 0 if unknown
     int64_t retried_ms;           // due time of a lost task that awaits its rerun, or 0
-    int64_t reached_ms;           // time of the latest event or request that the node has claimed, or 0
+    int64_t reached_ms;           // time of the latest event that the node has claimed, or 0
     struct job_owed_task owed[2]; // the one with the earliest deadline, and the latest
     struct job_owed_task seen;    // the node's latest row, which settles those and all before
     bool is_outage_foreign;       // another node has recorded `outage`, so the node itself may not know of it

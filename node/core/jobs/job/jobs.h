@@ -147,6 +147,9 @@ struct job_spec {
     uint64_t signed_since;
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
     uint64_t expect_within_ms;   // grace before a run is overdue (alerts/overdue.h), or 0 for the default
+    // Wall time at which this running worker got the job, or 0. It may have had the job before, and forgotten
+    // its runs.
+    int64_t received_ms;
     // Monotonic time at which the job began waiting for its time zone to load, or 0
     uint64_t zone_requested_ms;
     uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0

@@ -51,7 +51,8 @@ static bool begins_run(const struct self *self, const struct event_row *row)
     const bool is_own_task = node_id_equal(&task->target, &row->signer);
     if (row->kind == EVENT_ROW_CLAIM)
         return is_own_task && (!task->due_ms || row->is.claim.at_ms > self->wall_ms - MINUTE_MS);
-    if (row->kind != EVENT_ROW_SKIP || task->due_ms || attempts_is_provisional(row->is.skip.reason))
+    if (row->kind != EVENT_ROW_SKIP || task->due_ms || attempts_is_provisional(row->is.skip.reason) ||
+        reason_code(row->is.skip.reason) == REASON_DELIVERIES_ORPHANED)
         return false;
     return is_own_task || (node_id_equal(&row->signer, &self->id) &&
                            reason_code(row->is.skip.reason) == REASON_EXPIRED_WHILE_OFFLINE);

@@ -111,7 +111,7 @@ bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int
 enum task_nodes_fate task_nodes_judge(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
     if (task_nodes_are_stranded(jobs, job, at_ms))
-        return TASK_NODES_ABANDONED;
+        return TASK_NODES_STRANDED;
     if (!task_nodes_are_gone(jobs, job, at_ms))
         return TASK_NODES_TAKEN;
     const int64_t since_ms = MAX_OF(jobs->self->wall_ms - TASK_NODES_GRACE_MS, at_ms);

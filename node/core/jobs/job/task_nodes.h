@@ -49,10 +49,12 @@ bool task_nodes_are_stranded(const struct jobs *jobs, const struct job *job, int
 enum task_nodes_fate {
     TASK_NODES_TAKEN,     // one of its nodes is left, or has got as far as a later cause
     TASK_NODES_UNDECIDED, // its nodes were removed less than TASK_NODES_GRACE_MS ago
-    TASK_NODES_ABANDONED, // no node will start it, so it needs a record unless it has one
+    // No node will start it, so it needs a record unless it has one:
+    TASK_NODES_STRANDED,  // see task_nodes_are_stranded()
+    TASK_NODES_ABANDONED, // its nodes have given it up
 };
 // Returns what has become of a webhook request from `at_ms`, as far as this replica knows. Each node takes a
-// job's causes in order.
+// job's requests in order.
 enum task_nodes_fate task_nodes_judge(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 
 // Returns a number that changes with the job's nodes or their selection, and is 0 while there is no node.

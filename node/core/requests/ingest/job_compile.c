@@ -345,6 +345,10 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         open_forget(ingest->jobs, job);
         OWN(job, incarnation) = row->incarnation;
         OWN(job, spec).schedule_version = 0;
+        const bool may_be_back = ingest->self->is_loaded &&
+                                 fleet_is_attached(ingest->fleet, &ingest->self->id) &&
+                                 !transient_is_job(job->name);
+        OWN(job, spec).received_ms = may_be_back ? ingest->self->wall_ms : 0;
         runs_recount(ingest->runs, job);
         takeover_restore(ingest->takeovers, job);
     }

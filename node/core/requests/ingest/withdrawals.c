@@ -13,6 +13,7 @@
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/scheduling/scheduler/removed_tasks.h"
+#include "node/core/scheduling/triggers/inbox_upkeep.h"
 #include "proto/base/hash_index.h"
 #include "proto/peer/view_message.h"
 
@@ -77,9 +78,10 @@ static bool delete_jobs(struct ingest *ingest)
         char name[NAME_JOB_SIZE];
         table_job_get_name(row, name);
         const struct job *job = jobs_find(ingest->jobs, name);
-        if (row->is_withdrawn && row->active && job && job->run_count && !node_id_is_zero(home))
+        const bool is_in_use = job && (job->run_count || removed_tasks_are_waiting(ingest->schedule, job) ||
+                                       inbox_upkeep_awaits_return(&ingest->sources->deliveries, job));
+        if (row->is_withdrawn && row->active && is_in_use && !node_id_is_zero(home))
             sync_send(ingest->net, home, &row->active->id.hash); // the reply has any cancellations
-        const bool is_in_use = job && (job->run_count || removed_tasks_are_waiting(ingest->schedule, job));
         if (!row->is_withdrawn || !is_delivered || is_in_use) {
             is_done &= !row->is_withdrawn;
             continue;

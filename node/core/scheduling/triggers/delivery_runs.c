@@ -385,7 +385,8 @@ static bool is_executed_here(const struct schedule *schedule, const struct job *
 // Moves a run on. Returns false if its delivery can be unpinned.
 static bool examine(struct schedule *schedule, struct inbox *inbox, struct job *job, struct delivery_run *run)
 {
-    if (!backlog_is_responsible(job) || hash_is_zero(&run->key.cause))
+    // A node that was removed from a job on every node still ends its own tasks.
+    if (!(backlog_is_responsible(job) || job->ranking.removed_ms) || hash_is_zero(&run->key.cause))
         return schedule->self->now_ms < run->since_ms + IDLE_MS ||
                is_executed_here(schedule, job, &run->cause);
     if (run->state == STATE_AWAITED && !expects_deliveries(inbox))

@@ -56,6 +56,8 @@ static uint64_t patience_ms(const struct inbox *inbox)
         const struct table_job *row = jobs_row(jobs, inbox->id.job);
         return row && (row->incarnation > inbox->id.incarnation || row->is_withdrawn) ? 0 : MISSING_JOB_MS;
     }
+    if (job->row->is_withdrawn && job->spec.is_per_node) // like the tasks that it has claimed
+        return TASK_NODES_GRACE_MS;
     const struct definition *definition = jobs_definition(jobs, job);
     const struct directory_node *own = directory_find(&jobs->self->directory, &jobs->self->id);
     if (inbox->id.source != INBOX_WEBHOOK && own && !directory_node_is_selected(own, definition))
@@ -102,6 +104,15 @@ static void record_orphans(const struct inbox_read *read)
                         &(struct ledger_skip){.count = 1, .status = LEDGER_MISSED, .reason = reason.packed});
 }
 
+// Returns true if this node was removed from the job's nodes for good, and its broadcasts are still on a
+// replica: this node is one, or an attached worker, for which they are held.
+static bool is_long_removed(const struct inbox *inbox)
+{
+    const struct job *job = inbox_job(inbox);
+    return job && (job->evidence.replica_ms || job->row->is_withdrawn) && job->ranking.removed_ms &&
+           inbox->deliveries->self->now_ms >= job->ranking.removed_ms + TASK_NODES_GRACE_MS;
+}
+
 // Gives up the waiting deliveries if they have had no trigger for long enough. Returns true in that case.
 static bool abandon_orphans(struct inbox *inbox)
 {
@@ -120,7 +131,8 @@ static bool abandon_orphans(struct inbox *inbox)
     }
     if (range_set_covers_all(&inbox->done, &inbox->held))
         return true;
-    if (!inbox->runs.was_wanted && inbox->id.source == INBOX_BROADCAST) { // this node only passes them on
+    // This node only passes them on, or the runs record its absence (review_broadcasts(), runs/run_tally.h).
+    if (inbox->id.source == INBOX_BROADCAST && (!inbox->runs.was_wanted || is_long_removed(inbox))) {
         finish_held(inbox);
         return true;
     }
@@ -134,15 +146,21 @@ static bool abandon_orphans(struct inbox *inbox)
 // --- broadcasts whose nodes are gone ---
 
 // Has the request recorded if no node will run it. Returns 0, or the time in ms after which to ask again.
-static uint64_t review_request(struct schedule *schedule, const struct job *job, struct backlog_row *row)
+static uint64_t review_request(struct inbox *inbox, const struct job *job, struct backlog_row *row)
 {
+    struct schedule *schedule = inbox->deliveries->context;
     const enum task_nodes_fate fate = task_nodes_judge(schedule->jobs, job, stamp_wall_ms(row->stamp));
     if (fate == TASK_NODES_UNDECIDED)
         return UNDECIDED_MS;
     if (fate == TASK_NODES_TAKEN || !DELIVERY_RUNS_SOURCE.bind(schedule, job, row))
         return 0;
     DELIVERY_RUNS_SOURCE.restore(schedule, job, row);
-    return backlog_review_unowed(schedule, job, row) ? 0 : RETRY_MS;
+    if (!backlog_review_unowed(schedule, job, row))
+        return RETRY_MS;
+    if (fate ==
+        TASK_NODES_ABANDONED) // or a worker that is selected again would run it, perhaps after a `retry`
+        inbox_settle(inbox, delivery_of_row(row).range);
+    return 0;
 }
 
 static void record_stranded(const struct inbox_read *read)
@@ -160,7 +178,7 @@ static void record_stranded(const struct inbox_read *read)
     for (struct bytes rest = buffer_view(&read->rows), each;
          inbox_next_record(&rest, &each) && backlog_row_decode(each, &row);) {
         const struct range range = delivery_of_row(&row).range;
-        const uint64_t wait_ms = review_request(schedule, job, &row);
+        const uint64_t wait_ms = review_request(inbox, job, &row);
         if (wait_ms) {
             inbox->runs.review_ms = schedule->self->now_ms + wait_ms;
             covered.until = range.from;
@@ -351,6 +369,16 @@ bool inbox_upkeep_has_open(const struct deliveries *deliveries, const struct job
 {
     const struct inbox *inbox = inbox_find(deliveries, inbox_id_of(job, inbox_webhook_source(job)));
     return inbox && (inbox_has_open(inbox) || deliveries->self->now_ms < inbox->sync.pull_ms);
+}
+
+bool inbox_upkeep_awaits_return(const struct deliveries *deliveries, const struct job *job)
+{
+    for (enum inbox_source source = 0; job->spec.is_per_node && source < INBOX_SOURCE_COUNT; source++) {
+        const struct inbox *inbox = inbox_find(deliveries, inbox_id_of(job, source));
+        if (inbox && inbox_has_open(inbox))
+            return true;
+    }
+    return false;
 }
 
 const char *inbox_upkeep_find_lines(const struct deliveries *deliveries)

@@ -26,5 +26,7 @@ const char *inbox_upkeep_find_lines(const struct deliveries *deliveries);
 // none do.
 int64_t inbox_upkeep_find_problem(const struct deliveries *deliveries, const struct job *job,
                                   struct reason *ret_problem);
+// Returns true while a withdrawn job on every node has requests or lines here that are not given up yet.
+bool inbox_upkeep_awaits_return(const struct deliveries *deliveries, const struct job *job);
 
 #endif

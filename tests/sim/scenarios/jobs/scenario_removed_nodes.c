@@ -217,6 +217,44 @@ static void queued_tasks_outlast_a_typo(void **state)
     }
 }
 
+// The user may have repeated the missed tasks by then.
+static void missed_tasks_stay_missed_when_the_node_is_selected_again(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "for=30000";
+        job.work[1] = "slow-node=3";
+        struct stage stage = begin_stage(job, is_worker);
+        for (int i = 0; i < 3; i++)
+            emit(stage.sim, "go", HOURS(5));
+        mistype_label(&stage, MINUTES(7));
+        sim_run(stage.sim, MINUTES(7));
+        assert_int_equal(scenario_starts(stage.sim, "work"), 7);
+        scenario_end(stage.sim);
+    }
+}
+
+static void cancellation_reaches_a_removed_node(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "for=30000";
+        job.work[1] = "slow-node=3";
+        struct stage stage = begin_stage(job, is_worker);
+        emit(stage.sim, "go", HOURS(5));
+        emit(stage.sim, "go", HOURS(5));
+        scenario_relabel(stage.sim->nodes[0], stage.sim->nodes[2], is_worker, (struct label){"edge", "no"});
+        sim_run(stage.sim, MINUTES(1));
+        scenario_cancel(stage.sim->nodes[0], "work");
+        sim_run(stage.sim, MINUTES(6));
+        assert_int_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_CANCELLED);
+        assert_false(ask(stage.sim->nodes[0], CONTROL_STATUS).is_named);
+        scenario_end(stage.sim);
+    }
+}
+
 static void due_time_outlasts_a_typo_just_before_it(void **state)
 {
     (void)state;
@@ -269,25 +307,54 @@ static const struct sim_job HOOKED = {.name = "work",
                                       .spread = DEFINITION_SPREAD_ALL,
                                       .webhook = {.gateways = "n1", .port = 5281}};
 
-// The worker has claimed only the first few of them.
-static void each_request_that_waits_on_a_worker_runs_or_is_missed(void **state)
+// The node has claimed only the first few of the 8 requests.
+static struct stage begin_with_requests(bool is_worker)
+{
+    struct stage stage = begin_stage(HOOKED, is_worker);
+    for (uint8_t id = 1; id <= 8; id++)
+        post(stage.sim, id);
+    sim_run(stage.sim, SECONDS(1));
+    return stage;
+}
+
+static void assert_requests(struct sim *sim, size_t run_count, enum ledger_status status, size_t start_count)
+{
+    sim_run(sim, MINUTES(7));
+    const struct report report = ask(sim->nodes[0], CONTROL_RUNS);
+    assert_int_equal(report.run_count, run_count);
+    assert_int_equal(report.status, status);
+    assert_int_equal(scenario_starts(sim, "work"), start_count);
+}
+
+static void waiting_requests_outlast_a_typo(void **state)
 {
     (void)state;
-    for (int is_typo = 0; is_typo < 2; is_typo++) {
-        struct stage stage = begin_stage(HOOKED, true);
-        for (uint8_t id = 1; id <= 8; id++)
-            post(stage.sim, id);
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct stage stage = begin_with_requests(is_worker);
+        mistype_label(&stage, MINUTES(2));
+        assert_requests(stage.sim, 8, LEDGER_OK, 8);
+        scenario_end(stage.sim);
+    }
+}
+
+// They do not start when the job is moved back either.
+static void each_waiting_request_is_missed_once(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const bool has_manual_run = i / 2;
+        struct stage stage = begin_with_requests(i % 2);
+        if (has_manual_run)
+            assert_int_equal(
+                sim_client_put(stage.sim, stage.sim->nodes[0],
+                               sim_job_run_on(stage.sim, "work", &stage.sim->nodes[2]->identity->id)),
+                SIM_PUT_ADDED);
         sim_run(stage.sim, SECONDS(1));
-        stage.job.node = "n2";
-        if (is_typo)
-            mistype_label(&stage, MINUTES(2));
-        else
+        for (int is_back = 0; is_back < 2; is_back++) {
+            stage.job.node = is_back ? "n3" : "n2";
             scenario_define(stage.sim->nodes[0], &stage.job);
-        sim_run(stage.sim, MINUTES(7));
-        const struct report report = ask(stage.sim->nodes[0], CONTROL_RUNS);
-        assert_int_equal(report.run_count, 8);
-        assert_int_equal(report.status, is_typo ? LEDGER_OK : LEDGER_MISSED);
-        assert_int_equal(scenario_starts(stage.sim, "work"), is_typo ? 8 : 1);
+            assert_requests(stage.sim, 8 + has_manual_run, LEDGER_MISSED, 1);
+        }
         scenario_end(stage.sim);
     }
 }
@@ -370,9 +437,12 @@ int main(void)
         cmocka_unit_test(online_node_closes_its_retry),
         cmocka_unit_test(later_due_times_succeed_without_the_node),
         cmocka_unit_test(queued_tasks_outlast_a_typo),
+        cmocka_unit_test(missed_tasks_stay_missed_when_the_node_is_selected_again),
+        cmocka_unit_test(cancellation_reaches_a_removed_node),
         cmocka_unit_test(due_time_outlasts_a_typo_just_before_it),
         cmocka_unit_test(removed_node_closes_its_tasks_after_a_restart),
-        cmocka_unit_test(each_request_that_waits_on_a_worker_runs_or_is_missed),
+        cmocka_unit_test(waiting_requests_outlast_a_typo),
+        cmocka_unit_test(each_waiting_request_is_missed_once),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
         cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
         cmocka_unit_test(flood_of_another_job_hides_no_expelled_node),
