@@ -1,5 +1,6 @@
 // scenario_removed_nodes.c - a node leaves a `--spread all` job while a run still waits for its task.
 #include "tests/sim/scenarios/jobs/missed_work.h"
+#include "tests/sim/world/sim_host.h"
 #include "tests/sim/world/sim_malicious.h"
 #include "tests/sim/world/sim_report.h"
 
@@ -359,6 +360,23 @@ static void each_waiting_request_is_missed_once(void **state)
     }
 }
 
+// One line has run, two are claimed, and one row counts the other two.
+static void lines_that_wait_on_a_worker_are_missed(void **state)
+{
+    (void)state;
+    static const struct definition_trigger LINES = {.kind = DEFINITION_STREAM, .command = "subscribe"};
+    struct stage stage = begin_stage(
+        (struct sim_job){
+            .name = "work", .waits = &LINES, .work = {"for=5000"}, .spread = DEFINITION_SPREAD_ALL},
+        true);
+    for (uint8_t line = 'a'; line <= 'e'; line++)
+        sim_host_print_line(&stage.sim->nodes[2]->runner, "work", bytes_of(&line, 1));
+    sim_run(stage.sim, SECONDS(2));
+    remove_n3(&stage, BY_EDIT);
+    assert_requests(stage.sim, 4, LEDGER_MISSED, 1);
+    scenario_end(stage.sim);
+}
+
 // The job is moved before the death of its only node is noticed. The request that has run gets no second row.
 static void webhook_request_for_a_dying_node_is_missed(void **state)
 {
@@ -443,6 +461,7 @@ int main(void)
         cmocka_unit_test(removed_node_closes_its_tasks_after_a_restart),
         cmocka_unit_test(waiting_requests_outlast_a_typo),
         cmocka_unit_test(each_waiting_request_is_missed_once),
+        cmocka_unit_test(lines_that_wait_on_a_worker_are_missed),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
         cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
         cmocka_unit_test(flood_of_another_job_hides_no_expelled_node),
