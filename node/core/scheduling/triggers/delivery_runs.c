@@ -385,6 +385,10 @@ static bool is_executed_here(const struct schedule *schedule, const struct job *
 // Moves a run on. Returns false if its delivery can be unpinned.
 static bool examine(struct schedule *schedule, struct inbox *inbox, struct job *job, struct delivery_run *run)
 {
+    const struct attempts_key whole = attempts_parent_of(&run->key);
+    const struct ledger_occurrence subject = jobs_occurrence(job, &whole);
+    if (job->spec.is_per_node && inquiry_find(schedule->self, INQUIRY_CAUSE, &subject))
+        return true; // the record that it is missed must carry the request, for `retry`
     // A node that was removed from a job on every node still ends its own tasks.
     if (!(backlog_is_responsible(job) || job->ranking.removed_ms) || hash_is_zero(&run->key.cause))
         return schedule->self->now_ms < run->since_ms + IDLE_MS ||

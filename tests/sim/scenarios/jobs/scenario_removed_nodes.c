@@ -1,4 +1,7 @@
 // scenario_removed_nodes.c - a node leaves a `--spread all` job while a run still waits for its task.
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/ledger/row_accessors.h"
 #include "tests/sim/scenarios/jobs/missed_work.h"
 #include "tests/sim/world/sim_host.h"
 #include "tests/sim/world/sim_malicious.h"
@@ -360,6 +363,52 @@ static void each_waiting_request_is_missed_once(void **state)
     }
 }
 
+static size_t replaced_count;
+
+static void check_record(struct sim_witness *witness, const struct sim_node *node,
+                         const struct effect_write *write)
+{
+    (void)witness, (void)node;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct row_list rows;
+    struct event_row row = {0};
+    if (envelope_parse(write->envelope, &envelope) || row_list_decode(&envelope, &arena, &rows))
+        return;
+    for (size_t i = 0; i < rows.count; i++) {
+        row_list_get(&rows, i, &row);
+        if (row.kind != EVENT_ROW_SKIP || reason_code(row.is.skip.reason) != REASON_NODES_REPLACED)
+            continue;
+        replaced_count++;
+        assert_true(row.is.skip.cause_record.size);
+    }
+}
+
+static void ignore_frame(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame)
+{
+    (void)witness, (void)node, (void)frame;
+}
+
+static void ignore_start(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
+                         const struct ledger_occurrence *occurrence)
+{
+    (void)witness, (void)node, (void)run, (void)occurrence;
+}
+
+// `retry` takes the request's data from that record.
+static void record_of_a_missed_request_has_its_data_on_a_slow_link(void **state)
+{
+    (void)state;
+    struct stage stage = begin_with_requests(true);
+    stage.job.node = "n2";
+    scenario_define(stage.sim->nodes[0], &stage.job);
+    stage.sim->witness = &(struct sim_witness){ignore_frame, ignore_start, .on_write = check_record};
+    stage.sim->net->min_ms = stage.sim->net->max_ms = 150;
+    sim_run(stage.sim, MINUTES(7));
+    assert_true(replaced_count);
+    scenario_end(stage.sim);
+}
+
 // One line has run, two are claimed, and one row counts the other two.
 static void lines_that_wait_on_a_worker_are_missed(void **state)
 {
@@ -461,6 +510,7 @@ int main(void)
         cmocka_unit_test(removed_node_closes_its_tasks_after_a_restart),
         cmocka_unit_test(waiting_requests_outlast_a_typo),
         cmocka_unit_test(each_waiting_request_is_missed_once),
+        cmocka_unit_test(record_of_a_missed_request_has_its_data_on_a_slow_link),
         cmocka_unit_test(lines_that_wait_on_a_worker_are_missed),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
         cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
