@@ -14,6 +14,7 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
@@ -42,6 +43,9 @@ struct delivery_run {
     struct hash id, signed_hash; // of its event
     uint64_t since_ms;           // monotonic
 
+    // Of a broadcast that no node will run, and that is pinned until its run has a record
+    enum task_nodes_fate fate;
+    bool is_recorded;
     bool may_arrive; // other nodes were sending deliveries when the disk was asked
 };
 
@@ -372,6 +376,49 @@ void delivery_runs_receive(struct inbox *inbox, const struct node_id *from, stru
         pin(inbox, &id, record);
 }
 
+// --- broadcasts that no node will run ---
+
+bool delivery_runs_record_unowed(struct schedule *schedule, const struct job *job, struct backlog_row *row,
+                                 enum task_nodes_fate fate)
+{
+    if (!bind(schedule, job, row))
+        return true;
+    restore(schedule, job, row);
+    if (!backlog_review_unowed(schedule, job, row))
+        return false;
+    struct delivery_run *run = find_run(inbox_of(schedule, job, row), &row->key.cause);
+    run->fate = fate;
+    run->is_recorded = false;
+    return true;
+}
+
+struct range delivery_runs_skip_unrecorded(const struct inbox *inbox, struct range range)
+{
+    for (size_t i = 0; i < inbox->runs.count; i++) {
+        const struct delivery_run *run = &inbox->runs.items[i];
+        if (run->fate && run->range.series == range.series && run->range.from < range.until)
+            range.from = MAX_OF(range.from, run->range.until);
+    }
+    return range;
+}
+
+// Returns true until the record is written, which must carry the request for `retry`.
+static bool awaits_record(const struct schedule *schedule, struct inbox *inbox, const struct job *job,
+                          struct delivery_run *run)
+{
+    const struct attempts_key whole = attempts_parent_of(&run->key);
+    const struct ledger_occurrence subject = jobs_occurrence(job, &whole);
+    if (!run->is_recorded) { // one more sweep must pass, because skip records are written at the end of a
+                             // step
+        run->is_recorded = !inquiry_find(schedule->self, INQUIRY_CAUSE, &subject);
+        return true;
+    }
+    if (run->fate == TASK_NODES_ABANDONED) // or a worker that is selected again would run it after a `retry`
+        inbox_settle(inbox, run->range);
+    run->fate = TASK_NODES_TAKEN;
+    return false;
+}
+
 // --- the end of a run ---
 
 static bool is_executed_here(const struct schedule *schedule, const struct job *job, const struct hash *cause)
@@ -385,10 +432,8 @@ static bool is_executed_here(const struct schedule *schedule, const struct job *
 // Moves a run on. Returns false if its delivery can be unpinned.
 static bool examine(struct schedule *schedule, struct inbox *inbox, struct job *job, struct delivery_run *run)
 {
-    const struct attempts_key whole = attempts_parent_of(&run->key);
-    const struct ledger_occurrence subject = jobs_occurrence(job, &whole);
-    if (job->spec.is_per_node && inquiry_find(schedule->self, INQUIRY_CAUSE, &subject))
-        return true; // the record that it is missed must carry the request, for `retry`
+    if (run->fate && awaits_record(schedule, inbox, job, run))
+        return true;
     // A node that was removed from a job on every node still ends its own tasks.
     if (!(backlog_is_responsible(job) || job->ranking.removed_ms) || hash_is_zero(&run->key.cause))
         return schedule->self->now_ms < run->since_ms + IDLE_MS ||

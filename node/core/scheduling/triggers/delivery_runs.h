@@ -7,6 +7,7 @@
 #define NODE_CORE_SCHEDULING_TRIGGERS_DELIVERY_RUNS_H
 
 #include "node/core/jobs/deliveries/inbox.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/core/scheduling/backlog/backlog_admission.h"
 
 struct attempts_row;
@@ -35,6 +36,13 @@ void delivery_runs_send(struct schedule *schedule, const struct job *job, const 
                         const struct node_id *executor);
 void delivery_runs_receive(struct inbox *inbox, const struct node_id *from,
                            struct bytes records); // INBOX_CAUSE
+
+// Has a skip record written for a broadcast that is stranded or abandoned. An abandoned one is deleted once
+// the record exists. Returns false if the pace of the job's key does not allow it now.
+bool delivery_runs_record_unowed(struct schedule *schedule, const struct job *job, struct backlog_row *row,
+                                 enum task_nodes_fate fate);
+// Returns the part of `range` after the broadcasts that still await that record. It may be empty.
+struct range delivery_runs_skip_unrecorded(const struct inbox *inbox, struct range range);
 
 // Finishes and unpins the deliveries whose runs have ended. Returns true if runs that waited for theirs can
 // be recovered now.

@@ -13,7 +13,6 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/job/worker_scope.h"
-#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/triggers/delivery_runs.h"
@@ -152,15 +151,7 @@ static uint64_t review_request(struct inbox *inbox, const struct job *job, struc
     const enum task_nodes_fate fate = task_nodes_judge(schedule->jobs, job, stamp_wall_ms(row->stamp));
     if (fate == TASK_NODES_UNDECIDED)
         return UNDECIDED_MS;
-    if (fate == TASK_NODES_TAKEN || !DELIVERY_RUNS_SOURCE.bind(schedule, job, row))
-        return 0;
-    DELIVERY_RUNS_SOURCE.restore(schedule, job, row);
-    if (!backlog_review_unowed(schedule, job, row))
-        return RETRY_MS;
-    if (fate ==
-        TASK_NODES_ABANDONED) // or a worker that is selected again would run it, perhaps after a `retry`
-        inbox_settle(inbox, delivery_of_row(row).range);
-    return 0;
+    return fate == TASK_NODES_TAKEN || delivery_runs_record_unowed(schedule, job, row, fate) ? 0 : RETRY_MS;
 }
 
 static void record_stranded(const struct inbox_read *read)
@@ -246,7 +237,8 @@ static void release_broadcasts(struct inbox *inbox)
     }
     const bool is_short = inbox_used_bytes(inbox) > inbox_share_bytes(inbox) / 2;
     for (size_t i = inbox->done.count; i-- > 0;) {
-        const struct range shared = inbox_sync_shared_part(inbox, inbox->done.items[i]);
+        const struct range shared =
+            delivery_runs_skip_unrecorded(inbox, inbox_sync_shared_part(inbox, inbox->done.items[i]));
         if (shared.from < shared.until && (is_short || !inbox->sync.has_hidden_nodes))
             inbox_settle(inbox, shared);
     }

@@ -409,6 +409,24 @@ static void record_of_a_missed_request_has_its_data_on_a_slow_link(void **state)
     scenario_end(stage.sim);
 }
 
+// On a slow link, seconds pass between the decision that a request is missed and its record.
+static void request_outlasts_a_power_cut_before_its_record(void **state)
+{
+    (void)state;
+    struct stage stage = begin_with_requests(true);
+    struct sim *sim = stage.sim;
+    stage.job.node = "n2";
+    scenario_define(sim->nodes[0], &stage.job);
+    sim->witness = &(struct sim_witness){ignore_frame, ignore_start, .on_write = check_record};
+    sim->net->min_ms = sim->net->max_ms = 400;
+    sim_run(sim, MINUTES(4));
+    for (replaced_count = 0; !replaced_count;)
+        sim_run(sim, 10);
+    restart_all(sim);
+    assert_requests(sim, 8, LEDGER_MISSED, 1);
+    scenario_end(sim);
+}
+
 // One line has run, two are claimed, and one row counts the other two.
 static void lines_that_wait_on_a_worker_are_missed(void **state)
 {
@@ -511,6 +529,7 @@ int main(void)
         cmocka_unit_test(waiting_requests_outlast_a_typo),
         cmocka_unit_test(each_waiting_request_is_missed_once),
         cmocka_unit_test(record_of_a_missed_request_has_its_data_on_a_slow_link),
+        cmocka_unit_test(request_outlasts_a_power_cut_before_its_record),
         cmocka_unit_test(lines_that_wait_on_a_worker_are_missed),
         cmocka_unit_test(webhook_request_for_a_dying_node_is_missed),
         cmocka_unit_test(status_explains_a_job_that_is_narrowed_to_one_worker),
