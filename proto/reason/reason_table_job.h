@@ -344,6 +344,8 @@
         "{count:number} of {total:number} nodes ok; waiting for {node}[ and {more:number} more] to come online until {until:time}") \
     ROW(ROLLOUT_AWAITS_REBOOT, OTHER, \
         "{node} went offline during its task, and has up to 10 minutes to return before the task is lost") \
+    ROW(ROLLOUT_NODES_REMOVED, OTHER, \
+        "the job stopped selecting {node}[ and {more:number} more] during the rollout") \
     ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
     ROW(FANOUT_TOO_MANY_NODES, OTHER, "a rollout covers at most 2048 nodes; select fewer with --where") \
     ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total time limit has passed") \

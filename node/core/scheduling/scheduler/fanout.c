@@ -86,8 +86,10 @@ struct fanout {
     int64_t resumed_ms;     // see find_resumed_ms()
     struct plan_turn *rest; // owned
     size_t rest_count, rest_capacity;
-    uint32_t count;      // total number of tasks
-    uint32_t free_count; // numbered tasks that may be claimed now
+    uint32_t count;         // total number of tasks
+    uint32_t removed_count; // those among them whose nodes were removed from a rolling run before their turn
+    const char *removed;    // the name of one such node
+    uint32_t free_count;    // numbered tasks that may be claimed now
 };
 
 static const struct attempts_row *row_of(const struct fanout *fanout)
@@ -118,30 +120,58 @@ static bool is_absent(const struct fanout *fanout, const struct node_id *id)
                      (node->is_returning || !(node->takes_work || fanout->job->spec.ignores_drain)));
 }
 
-static bool is_selected(const struct definition *version, const struct directory_node *node)
+// Returns true if the rolling run, as it began, was meant for the node, and the node is still in the fleet.
+static bool is_owed(const struct fanout *fanout, const struct directory_node *node)
 {
-    return !version || directory_node_is_selected(node, version);
+    const struct schedule *schedule = fanout->schedule;
+    const int64_t begun_ms = fanout->rollout.started_ms ? fanout->rollout.started_ms : INT64_MAX;
+    const struct directory_node then = directory_node_at(node, begun_ms);
+    return fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
+           !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
+           !node->is_revoked &&
+           directory_node_is_selected(
+               &then, fanout->version ? fanout->version : jobs_definition(schedule->jobs, fanout->job)) &&
+           placement_allows(schedule->jobs, &fanout->key, &node->id);
 }
 
-// Lists the remaining tasks of a rolling run, one for each eligible node that was in the fleet when the run
-// began.
+// Returns true if an edit or a label has since taken the node out of the run.
+static bool is_removed(const struct fanout *fanout, const struct directory_node *node)
+{
+    return !directory_node_is_selected(node, jobs_definition(fanout->schedule->jobs, fanout->job)) ||
+           (fanout->version && !directory_node_is_selected(node, fanout->version));
+}
+
+// A node that is removed before its turn has missed the run, so a typo cannot make that run `ok`.
+static void count_removed(struct fanout *fanout, const struct directory_node *node)
+{
+    struct attempts_key key = fanout->key;
+    key.target = node->id;
+    if (attempts_find(&fanout->job->attempts, &key) ||
+        placement_is_done(fanout->schedule->jobs, &key, &node->id))
+        return;
+    fanout->count++;
+    fanout->removed_count++;
+    fanout->removed = node->name;
+}
+
+// Lists the remaining tasks of a rolling run.
 static void list_nodes(struct fanout *fanout)
 {
     const struct schedule *schedule = fanout->schedule;
     const struct jobs_reach reach = jobs_reach_of(schedule->jobs, fanout->job);
-    int64_t begun_ms = fanout->rollout.started_ms ? fanout->rollout.started_ms : INT64_MAX;
-    for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
-        if (fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
-            !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
-            jobs_reaches(&reach, node) && is_selected(fanout->version, node) &&
-            directory_node_labelled_ms(node, &jobs_definition(schedule->jobs, fanout->job)->where) <=
-                begun_ms &&
-            placement_allows(schedule->jobs, &fanout->key, &node->id))
+    for (const struct directory_node *node = NULL;
+         (node = directory_next(&schedule->self->directory, node));) {
+        if (!is_owed(fanout, node))
+            continue;
+        if (is_removed(fanout, node))
+            count_removed(fanout, node);
+        else if (jobs_reaches(&reach, node))
             add_if_new(fanout, (struct plan_turn){.target = node->id,
                                                   .name = node->name,
                                                   .may_sleep = fleet_may_sleep(schedule->fleet, &node->id),
                                                   .is_offline = is_absent(fanout, &node->id)});
-    if (rollout_awaits_nodes(row_of(fanout))) // one that is no longer selected has still missed the run
+    }
+    if (rollout_awaits_nodes(row_of(fanout))) // one that has left the fleet has still missed the run
         fanout->count = MAX_OF(fanout->count, (uint32_t)attempts_last_ended(row_of(fanout))->awaited_total);
     plan_sort(fanout->rest, fanout->rest_count);
 }
@@ -266,6 +296,10 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
 {
     struct reason reason = explain_counts(fanout);
     reason_append(&reason, note);
+    if (fanout->removed_count && !note[0])
+        reason_append(
+            &reason,
+            reason_make(REASON_ROLLOUT_NODES_REMOVED, fanout->removed, fanout->removed_count - 1).packed);
     if (status == LEDGER_OK && lists_are_mixed(fanout->job, &fanout->key))
         write_result(fanout, LEDGER_FAILED, REASON_CONST(LIST_CHANGED));
     else

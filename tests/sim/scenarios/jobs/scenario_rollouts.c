@@ -349,6 +349,50 @@ static void nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries(v
     }
 }
 
+static const struct label WEB = {"role", "web"}, MISTYPED = {"role", "wbe"};
+
+// Returns a fleet of three, whose rollout has passed its canary.
+static struct sim *begin_labelled(void)
+{
+    struct sim *sim = begin(3, (struct sim_job){.parts = CAREFUL, .where = {.items = &WEB, .count = 1}});
+    for (size_t i = 0; i < 3; i++)
+        scenario_relabel(sim->nodes[0], sim->nodes[i], false, WEB);
+    scenario_until(sim, "2026-09-22 10:01:10");
+    assert_int_equal(sim->check->start_count, 1);
+    return sim;
+}
+
+static void node_that_is_removed_before_its_turn_has_missed_the_rollout(void **state)
+{
+    (void)state;
+    for (int is_edited = 0; is_edited < 2; is_edited++) {
+        struct sim *sim = begin_labelled();
+        struct sim_job job = sim_jobs_find(sim, "work")->job;
+        job.not_node = "n3";
+        if (is_edited)
+            scenario_define(sim->nodes[0], &job);
+        else
+            scenario_relabel(sim->nodes[0], sim->nodes[2], false, MISTYPED);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(sim->check->start_count, 2);
+        assert_run(sim, LEDGER_MISSED, REASON_ROLLOUT_NODES_REMOVED);
+        scenario_end(sim);
+    }
+}
+
+static void node_whose_label_is_corrected_in_time_keeps_its_turn(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_labelled();
+    scenario_relabel(sim->nodes[0], sim->nodes[2], false, MISTYPED);
+    sim_run(sim, SECONDS(10));
+    scenario_relabel(sim->nodes[0], sim->nodes[2], false, WEB);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(starts_on(sim, 2), 1);
+    assert_run(sim, LEDGER_OK, REASON_TASKS_OK);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -365,6 +409,8 @@ int main(void)
         cmocka_unit_test(pause_holds_back_the_task_of_a_returning_node),
         cmocka_unit_test(blackout_holds_back_the_task_of_a_returning_node),
         cmocka_unit_test(nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries),
+        cmocka_unit_test(node_that_is_removed_before_its_turn_has_missed_the_rollout),
+        cmocka_unit_test(node_whose_label_is_corrected_in_time_keeps_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
