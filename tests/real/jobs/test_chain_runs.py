@@ -1,6 +1,7 @@
 # test_chain_runs.py - `runs --chain`, `cancel`, `retry`, backfills, `why` and `status` treat a chain run as a whole.
 import os
 import pathlib
+import subprocess
 
 import fleet
 import fleet_case
@@ -216,6 +217,18 @@ class ChainRuns(fleet_case.FleetCase):
         self.toggle("fixed")
         self.node.run("retry", "first", "--chain")
         self.assertEqual(self.log("order"), ["sweep", "next", "next", "sweep"])
+
+    @suite.slow
+    def test_exit_code_follows_a_first_step_that_a_late_task_repairs(self):
+        two = self.fleet.join("two", self.node)
+        self.define(first="spread: all", left="after: {job: first}, node: one")
+        two.stop()
+        with subprocess.Popen(self.node.command("run", "first", "--chain"), stdout=subprocess.PIPE, text=True,
+                              env=self.fleet.environment) as command:
+            self.assertIn("first: missed", command.stdout.readline())
+            two.start()
+            self.assertIn("first: ok, took", command.communicate(timeout=60)[0])
+        self.assertEqual(command.returncode, fleet.DONE)
 
     def test_clean_up_follows_a_cancel_between_two_attempts(self):
         self.define(first="node: one", left="after: {job: first}, spread: all", sweep="after: {job: left, outcome: any}")

@@ -131,8 +131,7 @@ static int wait_for_chain(bool is_chain, struct session *session, const struct r
         run_chain_notice(session, &row);
     if (!is_chain || row.status == LEDGER_OPEN)
         return status;
-    const int rest = run_chain_follow(session, &row, request, document);
-    return status == COMMAND_DONE ? rest : status;
+    return run_chain_follow(session, &row, request, document); // a late task may yet repair the first step
 }
 
 int run_request_submit_parts(const struct command_line *line, struct session *session,

@@ -17,8 +17,9 @@
 #include <string.h>
 
 struct follower {
-    const char *job;  // whose run has been shown already
-    int64_t since_ms; // Unix time of the request
+    const char *job;           // whose run has been shown already,
+    enum ledger_status status; // with this outcome
+    int64_t since_ms;          // Unix time of the request
     struct chain_view view;
     struct hash_index shown;
     json_t *steps;        // borrowed; NULL if nothing is shown
@@ -69,13 +70,16 @@ static void show_steps(struct follower *follower, bool is_retry, bool is_last)
 {
     const struct chain_view *view = &follower->view;
     for (const struct control_run *row = view->steps; row < view->steps + view->count; row++) {
-        const uint64_t key =
-            chain_key_step(row->job) ^ (row->has_run ? bytes_load(row->run.b, 8) : row->step);
         const enum ledger_status status = run_status_of_reply(row);
+        const uint64_t key = chain_key_step(row->job) ^
+                             (row->has_run ? bytes_load(row->run.b, 8) : row->step) ^
+                             (uint64_t)(status == LEDGER_OK) << 63;
         if (row->step == CONTROL_STEP_RUN && status == LEDGER_OPEN)
             follower->busy_ms = clock_now_ms();
         if ((status == LEDGER_OPEN && !is_last) || hash_index_get(&follower->shown, key) ||
-            strcmp(row->job, follower->job) == 0 || reason_find(row->reason, REASON_STEP_NOT_TAKEN) ||
+            (strcmp(row->job, follower->job) == 0 &&
+             (status != LEDGER_OK || follower->status == LEDGER_OK)) ||
+            reason_find(row->reason, REASON_STEP_NOT_TAKEN) ||
             (is_retry && status == LEDGER_OK && row->ended_ms < follower->since_ms))
             continue;
         hash_index_put(&follower->shown, key, 1);
@@ -128,7 +132,7 @@ int run_chain_follow(struct session *session, const struct control_run *first,
 {
     const bool is_whole = first->step == CONTROL_STEP_CHAIN;
     CLEANUP(follower_deinit)
-    struct follower follower = {is_whole ? "" : session->view.job, request->not_before_ms,
+    struct follower follower = {is_whole ? "" : session->view.job, first->status, request->not_before_ms,
                                 .steps = json_array()};
     json_object_set_new(document, "chain", follower.steps);
     RETURN_IF_ERROR(follow(&follower, &session->client, is_whole ? first->job : session->view.job,
