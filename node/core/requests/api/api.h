@@ -199,6 +199,10 @@ void api_merge_rounds(struct answer *answer);
 void api_add_open_rows(const struct api *api, const struct answer *answer, struct history *history);
 // Marks the runs that are in progress, groups the tasks of each run, and sorts the history.
 void api_sort_history(struct api *api, const struct answer *answer, struct history *history);
+// Drops the runs on every node that were caused before the newest `count` that pass the client's filters. A
+// node that catches up lists old runs as its newest, and the other nodes have not sent their tasks of those.
+// Call on the sorted answer to EFFECT_QUERY_RUNS.
+void api_keep_newest(struct api *api, struct answer *answer, size_t count);
 // Returns how many nodes of a job that runs on every node are offline, or 0 for any other job.
 uint32_t api_count_offline(const struct api *api, const struct job *job);
 // Returns the first job after the name `after` that a request for failures covers and that has such a node,

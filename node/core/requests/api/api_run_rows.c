@@ -17,6 +17,7 @@
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/history_rows.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
 
@@ -555,6 +556,43 @@ bool api_passes_filter(struct api *api, const struct answer *answer, const struc
     if (answer->duplicates ? due->task_count || !history_duplicate_count(due) : due->is_task)
         return false;
     return api_run_is_selected(api, answer, due);
+}
+
+// Returns when the run's cause arose, as far as its rows say.
+static int64_t cause_ms_of(const struct history_item *run)
+{
+    int64_t at_ms = history_triggered_ms(run);
+    for (const struct history_item *row = run; !run->key.due_ms && row <= run + run->task_count; row++)
+        if (row->root.time_ms && hash_equal(&row->root.cause, &row->key.cause))
+            at_ms = MIN_OF(at_ms, row->root.time_ms);
+    return at_ms;
+}
+
+static bool is_unmarked(const void *context, const struct history_item *row)
+{
+    (void)context;
+    return row->count > 0;
+}
+
+void api_keep_newest(struct api *api, struct answer *answer, size_t count)
+{
+    struct history *history = &answer->history;
+    AUTO_FREE int64_t *times_ms = base_alloc(history->count + 1, sizeof *times_ms);
+    size_t run_count = 0;
+    for (size_t i = 0; i < history->count; i++)
+        if (!history->items[i].is_task && api_passes_filter(api, answer, &history->items[i]))
+            times_ms[run_count++] = cause_ms_of(&history->items[i]);
+    if (run_count <= count)
+        return;
+    qsort(times_ms, run_count, sizeof *times_ms, sorted_by_int64);
+    bool is_older = false;
+    for (struct history_item *row = history->items; row < history->items + history->count; row++) {
+        if (!row->is_task)
+            is_older = row->is_derived && !row->key.due_ms && cause_ms_of(row) < times_ms[run_count - count];
+        if (is_older)
+            row->count = 0;
+    }
+    history_keep(history, is_unmarked, NULL);
 }
 
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due)

@@ -128,6 +128,7 @@ void api_runs_done(struct api *api, struct answer *answer)
         api_add_open_rows(api, answer, &answer->history);
     }
     history_sort(&answer->history);
+    api_keep_newest(api, answer, answer->limit);
     if (answer->parent) {
         finish_last_run(api, answer);
         return;

@@ -536,6 +536,8 @@ void api_why_done(struct api *api, struct answer *answer)
     if (answer->stage == ANSWER_GATHERING)
         api_add_open_rows(api, answer, &answer->history);
     api_sort_history(api, answer, &answer->history);
+    if (!answer->at_ms && !answer->run_prefix[0])
+        api_keep_newest(api, answer, 1);
     const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
         if (due ? api_query_live_copy(api, answer) : query_later_runs(api, answer))

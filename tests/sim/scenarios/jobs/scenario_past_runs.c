@@ -176,6 +176,42 @@ static void backfill_keeps_its_nodes(void **state)
     scenario_end(sim);
 }
 
+static void check_whole(const struct control_reply *reply, void *context)
+{
+    size_t *count = context;
+    if (reply->kind == CONTROL_REPLY_WHY)
+        assert_int_equal(reply->is.why.status, LEDGER_OK);
+    else if (reply->kind == CONTROL_REPLY_RUN)
+        assert_int_equal(reply->is.run.status, LEDGER_OK);
+    *count += reply->kind == CONTROL_REPLY_RUN || reply->kind == CONTROL_REPLY_WHY;
+}
+
+// The node that returns lists the older run as its newest, but the other nodes do not.
+static void late_task_of_an_older_run_is_not_shown_as_the_newest_run(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(3, 2, 1, "2026-09-22 10:00:00");
+    struct sim_job job = EVERYWHERE;
+    job.workers = DEFINITION_WORKERS_YES;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(10));
+    sim_node_kill(sim->nodes[2]);
+    emit(sim, "go", HOURS(1));
+    assert_int_equal(
+        sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "work", &sim->nodes[0]->identity->id)),
+        SIM_PUT_ADDED);
+    bring_back_after(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "work"), 4);
+    for (int is_why = 0; is_why < 2; is_why++) {
+        const struct control_request request = {
+            .kind = is_why ? CONTROL_WHY : CONTROL_RUNS, .job = WORK[0], .limit = 1};
+        size_t count = 0;
+        scenario_request(sim->nodes[0], &request, check_whole, &count);
+        assert_true(count > 0);
+    }
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +224,7 @@ int main(void)
         cmocka_unit_test(rollout_keeps_a_relabelled_node),
         cmocka_unit_test(run_stays_closed_when_its_job_becomes_a_rollout),
         cmocka_unit_test(backfill_keeps_its_nodes),
+        cmocka_unit_test(late_task_of_an_older_run_is_not_shown_as_the_newest_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
