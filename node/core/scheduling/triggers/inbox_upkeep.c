@@ -55,11 +55,12 @@ static uint64_t patience_ms(const struct inbox *inbox)
         const struct table_job *row = jobs_row(jobs, inbox->id.job);
         return row && (row->incarnation > inbox->id.incarnation || row->is_withdrawn) ? 0 : MISSING_JOB_MS;
     }
-    if (job->row->is_withdrawn && job->spec.is_per_node) // like the tasks that it has claimed
-        return TASK_NODES_GRACE_MS;
     const struct definition *definition = jobs_definition(jobs, job);
     const struct directory_node *own = directory_find(&jobs->self->directory, &jobs->self->id);
-    if (inbox->id.source != INBOX_WEBHOOK && own && !directory_node_is_selected(own, definition))
+    const bool is_unselected = own && !directory_node_is_selected(own, definition);
+    if (job->spec.is_per_node && (job->row->is_withdrawn || (is_unselected && inbox->runs.was_wanted)))
+        return TASK_NODES_GRACE_MS; // like the tasks that this node has claimed
+    if (inbox->id.source != INBOX_WEBHOOK && is_unselected)
         return 0;
     if (inbox_trigger(inbox->id.source, definition))
         return UINT64_MAX;
@@ -103,13 +104,12 @@ static void record_orphans(const struct inbox_read *read)
                         &(struct ledger_skip){.count = 1, .status = LEDGER_MISSED, .reason = reason.packed});
 }
 
-// Returns true if this node was removed from the job's nodes for good, and its broadcasts are still on a
-// replica: this node is one, or an attached worker, for which they are held.
-static bool is_long_removed(const struct inbox *inbox)
+// Returns true if this node was removed from the job's nodes, and its broadcasts are still on a replica: this
+// node is one, or an attached worker, for which they are held.
+static bool leaves_to_replica(const struct inbox *inbox)
 {
     const struct job *job = inbox_job(inbox);
-    return job && (job->evidence.replica_ms || job->row->is_withdrawn) && job->ranking.removed_ms &&
-           inbox->deliveries->self->now_ms >= job->ranking.removed_ms + TASK_NODES_GRACE_MS;
+    return job && job->ranking.removed_ms && (job->evidence.replica_ms || job->row->is_withdrawn);
 }
 
 // Gives up the waiting deliveries if they have had no trigger for long enough. Returns true in that case.
@@ -131,7 +131,7 @@ static bool abandon_orphans(struct inbox *inbox)
     if (range_set_covers_all(&inbox->done, &inbox->held))
         return true;
     // This node only passes them on, or the runs record its absence (review_broadcasts(), runs/run_tally.h).
-    if (inbox->id.source == INBOX_BROADCAST && (!inbox->runs.was_wanted || is_long_removed(inbox))) {
+    if (inbox->id.source == INBOX_BROADCAST && (!inbox->runs.was_wanted || leaves_to_replica(inbox))) {
         finish_held(inbox);
         return true;
     }

@@ -363,6 +363,39 @@ static void each_waiting_request_is_missed_once(void **state)
     }
 }
 
+// The node has claimed none of them.
+static void requests_of_a_paused_job_outlast_a_typo(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct stage stage = begin_stage(HOOKED, is_worker);
+        scenario_pause(stage.sim->nodes[0], "work");
+        sim_run(stage.sim, SECONDS(3));
+        post(stage.sim, 1);
+        post(stage.sim, 2);
+        sim_run(stage.sim, SECONDS(3));
+        mistype_label(&stage, MINUTES(2));
+        scenario_resume(stage.sim->nodes[0], "work");
+        assert_requests(stage.sim, 2, LEDGER_OK, 2);
+        scenario_end(stage.sim);
+    }
+}
+
+static void cancelled_requests_get_no_further_row(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct stage stage = begin_with_requests(is_worker);
+        stage.job.node = "n2";
+        scenario_define(stage.sim->nodes[0], &stage.job);
+        sim_run(stage.sim, SECONDS(40));
+        scenario_cancel(stage.sim->nodes[0], "work");
+        assert_requests(stage.sim, 8, LEDGER_CANCELLED, 1);
+        assert_false(ask(stage.sim->nodes[0], CONTROL_STATUS).is_named);
+        scenario_end(stage.sim);
+    }
+}
+
 static size_t replaced_count;
 
 static void check_record(struct sim_witness *witness, const struct sim_node *node,
@@ -528,6 +561,8 @@ int main(void)
         cmocka_unit_test(removed_node_closes_its_tasks_after_a_restart),
         cmocka_unit_test(waiting_requests_outlast_a_typo),
         cmocka_unit_test(each_waiting_request_is_missed_once),
+        cmocka_unit_test(requests_of_a_paused_job_outlast_a_typo),
+        cmocka_unit_test(cancelled_requests_get_no_further_row),
         cmocka_unit_test(record_of_a_missed_request_has_its_data_on_a_slow_link),
         cmocka_unit_test(request_outlasts_a_power_cut_before_its_record),
         cmocka_unit_test(lines_that_wait_on_a_worker_are_missed),
