@@ -278,6 +278,7 @@
         "the target node does not have the job's definition") \
     ROW(EXECUTOR_LACKS_CAUSE, OTHER, "the target node has not received the trigger event") \
     ROW(EXECUTOR_EXPELLED, OTHER, "its node was expelled before reporting the result") \
+    ROW(EXECUTOR_LEFT, OTHER, "{node} left the fleet before reporting the result") \
     ROW(EXECUTOR_DIED, OTHER, "{node} died after claiming the run") \
     ROW(CLAIM_ABANDONED, OTHER, "{node} claimed the run but did not start it") \
     ROW(RETRY_CANCELLED, OTHER, "cancelled before attempt {attempt:number} started") \

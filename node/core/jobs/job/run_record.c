@@ -158,7 +158,7 @@ void summaries_watch(struct jobs *jobs, const struct job *job, struct inquiry *r
 {
     struct summaries_item *item = run->detail;
     item->watched = node ? *node : (struct node_id){{0}};
-    if (fleet_is_expelled(jobs->fleet, &item->watched) ||
+    if (fleet_state_of(jobs->fleet, &item->watched) == FLEET_LEFT ||
         task_nodes_is_removed(jobs, job, &item->watched, jobs->self->wall_ms))
         inquiry_wake(jobs->self, run, REMOVED_CHECK_MS);
 }

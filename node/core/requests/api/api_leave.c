@@ -19,6 +19,7 @@
 #include "node/core/jobs/run/coalesce_results.h"
 #include "node/core/jobs/run/local_runs.h"
 #include "node/core/requests/ingest/ingest.h"
+#include "node/core/scheduling/scheduler/removed_tasks.h"
 #include "node/core/scheduling/triggers/inbox_upkeep.h"
 #include "proto/record/transient_job.h"
 
@@ -211,6 +212,8 @@ void api_leave_replicate(struct api *api, struct answer *answer)
     if (!has_handed_files_over(api, answer))
         return;
     answer->is_unsynced = !is_done && has_others(api) && !fleet_is_out(api->fleet);
+    removed_tasks_close_all(api->ingest->schedule);
+    coalesce_write_all(api->runs); // their records
     fleet_leave(api->fleet);
     answer->stage = ANSWER_LEAVING;
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LEAVE_MS);

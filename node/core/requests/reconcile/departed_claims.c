@@ -1,8 +1,8 @@
 // departed_claims.c - closes the claims that no owner is responsible for.
 //
-// A node has departed if it was expelled or replaced, or has been offline for EVIDENCE_WAIT_MS. The owner of
-// a job closes such a node's claims (scheduler/failover_recovery.h). But a job that runs on every node has no
-// owner other than the node itself, and a deleted job has none at all.
+// A node has departed if it was expelled or replaced, has left, or has been offline for EVIDENCE_WAIT_MS. The
+// owner of a job closes such a node's claims (scheduler/failover_recovery.h). But a job that runs on every
+// node has no owner other than the node itself, and a deleted job has none at all.
 //
 // After a node departs, and after startup if one has, each node therefore examines those jobs.
 // It reads the open claims from its own disk, asks the online nodes about each, and records `lost` if none
@@ -28,13 +28,17 @@ enum {
     SEARCH_COUNT_MAX = 1000 * 1000, // above any job's history
     START_MS = 180 * 1000,          // after this, an online node that does not run its claim has abandoned it
     RETRY_MS = 15 * 1000,
+    LEFT_MS = 60 * 1000, // also limits how often a node that keeps leaving can have all jobs searched
 };
 
 static bool has_departed(const struct ingest *ingest, const struct directory_node *node)
 {
-    return node && !node_id_equal(&node->id, &ingest->self->id) &&
-           (node->is_revoked || (fleet_is_offline(ingest->fleet, &node->id) &&
-                                 fleet_silent_ms(ingest->fleet, &node->id) >= EVIDENCE_WAIT_MS));
+    if (!node || node_id_equal(&node->id, &ingest->self->id))
+        return false;
+    const uint64_t wait_ms =
+        fleet_state_of(ingest->fleet, &node->id) == FLEET_LEFT ? LEFT_MS : EVIDENCE_WAIT_MS;
+    return node->is_revoked || (fleet_is_offline(ingest->fleet, &node->id) &&
+                                fleet_silent_ms(ingest->fleet, &node->id) >= wait_ms);
 }
 
 // Returns true unless all claims that the job ever had are in the care of its owner.
@@ -136,11 +140,12 @@ static enum ledger_status judge_left_over(const struct ingest *ingest, const str
 static void close_claim(struct ingest *ingest, const struct history_item *due, enum ledger_status status)
 {
     const struct node_id *node = &history_last_run(due)->executor;
-    const struct reason reason =
-        fleet_is_expelled(ingest->fleet, node)
-            ? reason_make(REASON_EXECUTOR_EXPELLED)
-            : reason_make(status == LEDGER_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
-                          fleet_node_name(ingest->fleet, node));
+    const enum reason_code code = fleet_state_of(ingest->fleet, node) == FLEET_LEFT ? REASON_EXECUTOR_LEFT
+                                  : status == LEDGER_LOST                           ? REASON_EXECUTOR_DIED
+                                                                                    : REASON_CLAIM_ABANDONED;
+    const struct reason reason = fleet_is_expelled(ingest->fleet, node)
+                                     ? reason_make(REASON_EXECUTOR_EXPELLED)
+                                     : reason_make(code, fleet_node_name(ingest->fleet, node));
     const struct ledger_skip skip = {.occurrence = attempts_occurrence(due->job, due->incarnation, &due->key),
                                      .root = due->root,
                                      .last_due_ms = due->key.due_ms,

@@ -161,8 +161,9 @@ bool tally_is_removed(const struct ingest *ingest, const struct history_item *ta
 {
     const struct job *job = find_job(ingest, task);
     const int64_t since_ms = ingest->self->wall_ms - TASK_NODES_GRACE_MS;
-    return job && history_time_ms(task) <= since_ms &&
-           task_nodes_is_removed(ingest->jobs, job, &task->key.target, since_ms);
+    return job && ((task->is_derived && fleet_state_of(ingest->fleet, &task->key.target) == FLEET_LEFT) ||
+                   (history_time_ms(task) <= since_ms &&
+                    task_nodes_is_removed(ingest->jobs, job, &task->key.target, since_ms)));
 }
 
 bool tally_awaits_offline(const struct ingest *ingest, const struct history_item *run)
@@ -362,7 +363,8 @@ bool tally_is_unowed(const struct ingest *ingest, const struct history_item *tas
     const struct job *job = find_job(ingest, task); // a second edit may have selected the node again in time
     const struct directory_node *node = directory_find(&ingest->self->directory, &task->key.target);
     return history_status(task) == LEDGER_SKIPPED &&
-           !(job && node && task_nodes_include(ingest->jobs, job, task->key.due_ms, node));
+           !(job && node && fleet_state_of(ingest->fleet, &node->id) != FLEET_LEFT &&
+             task_nodes_include(ingest->jobs, job, task->key.due_ms, node));
 }
 
 struct run_outcome tally_outcome(const struct ingest *ingest, const struct history_item *run)

@@ -30,7 +30,8 @@ struct run_outcome tally_outcome(const struct ingest *ingest, const struct histo
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t tally_deadline_ms(const struct ingest *ingest, const struct history_item *run);
 // Returns true if an edit or a label has removed the task's node from the job, at least TASK_NODES_GRACE_MS
-// ago. The run then waits for that task only while it is in progress on an online node.
+// ago, or if the node has left the fleet without a record of the task. The run then waits for that task only
+// while it is in progress on an online node.
 bool tally_is_removed(const struct ingest *ingest, const struct history_item *task);
 // Returns true if the run has offline nodes that the jobs after it wait for. They do so until the deadline, a
 // cancellation or the removal of those nodes.

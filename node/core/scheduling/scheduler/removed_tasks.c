@@ -14,8 +14,8 @@ static bool is_owed(const struct schedule *schedule, const struct job *job,
                     const struct jobs_pending *pending)
 {
     const struct self *self = schedule->self;
-    const int64_t due_ms = pending->key.due_ms,
-                  noticed_ms = self->wall_ms - (int64_t)(self->now_ms - job->ranking.removed_ms);
+    const uint64_t since_ms = job->ranking.removed_ms ? self->now_ms - job->ranking.removed_ms : 0;
+    const int64_t due_ms = pending->key.due_ms, noticed_ms = self->wall_ms - (int64_t)since_ms;
     return run_kind_of_key(&pending->key) != RUN_CALENDAR || pending->attempt > 1 ||
            (due_ms <= noticed_ms && task_nodes_include_self(schedule->jobs, job, due_ms));
 }
@@ -75,4 +75,13 @@ uint64_t removed_tasks_maintain(struct schedule *schedule, struct job *job)
         return until_ms;
     close_unrecovered(schedule, job);
     return UINT64_MAX;
+}
+
+void removed_tasks_close_all(struct schedule *schedule)
+{
+    JOBS_FOR_EACH (i, schedule->jobs) {
+        struct job *job = schedule->jobs->items[i];
+        if (job->row && job->spec.is_per_node && schedule->self->storage != EVENT_STORAGE_FAILED)
+            close_pending(schedule, job, true);
+    }
 }

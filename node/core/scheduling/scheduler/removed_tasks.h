@@ -17,5 +17,7 @@ bool removed_tasks_are_waiting(const struct schedule *schedule, const struct job
 // Writes the records that are due. Returns the monotonic time of the next call, or UINT64_MAX. While the job
 // has pending attempts, it must also be called in each round of housekeeping.
 uint64_t removed_tasks_maintain(struct schedule *schedule, struct job *job);
+// Closes the waiting tasks of all such jobs at once. Call when this node leaves the fleet.
+void removed_tasks_close_all(struct schedule *schedule);
 
 #endif

@@ -11,7 +11,7 @@ static const struct label EDGE = {"edge", "yes"};
 static const struct definition_trigger AFTER_ANY = {
     .kind = DEFINITION_AFTER, .jobs = WORK, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
 
-enum way { BY_EDIT, BY_LABEL, BY_EXPULSION };
+enum way { BY_EDIT, BY_LABEL, BY_EXPULSION, BY_LEAVING };
 
 struct stage {
     struct sim *sim;
@@ -42,9 +42,12 @@ static void remove_n3(struct stage *stage, enum way way)
         scenario_define(nodes[0], &stage->job);
     else if (way == BY_LABEL)
         scenario_relabel(nodes[0], nodes[2], stage->is_worker, (struct label){"edge", "no"});
-    else
+    else if (way == BY_EXPULSION)
         scenario_expel(nodes[0], nodes[2]);
-    sim_run(stage->sim, way == BY_EXPULSION ? SECONDS(40) : MINUTES(6));
+    else
+        sim_answer_free(
+            sim_client_request(stage->sim, nodes[2], &(struct control_request){.kind = CONTROL_LEAVE}));
+    sim_run(stage->sim, way == BY_EXPULSION ? SECONDS(40) : way == BY_LEAVING ? MINUTES(3) : MINUTES(6));
 }
 
 // Checks that the chain has stopped, and that `status` says so also without its dropped events.
@@ -157,6 +160,25 @@ static void online_node_closes_its_queued_task(void **state)
     }
 }
 
+// The node runs one task, has claimed two, and has yet to claim the last.
+static void node_that_leaves_is_not_awaited(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "for=100000";
+        job.work[1] = "slow-node=3";
+        struct stage stage = begin_stage(job, is_worker);
+        for (int i = 0; i < 4; i++)
+            emit(stage.sim, "go", HOURS(5));
+        sim_run(stage.sim, SECONDS(15));
+        remove_n3(&stage, BY_LEAVING);
+        assert_stopped(stage.sim, 4, 0);
+        assert_next_run_clears(stage.sim);
+        scenario_end(stage.sim);
+    }
+}
+
 static void online_node_closes_its_retry(void **state)
 {
     (void)state;
@@ -189,6 +211,27 @@ static void later_due_times_succeed_without_the_node(void **state)
         remove_n3(&stage, BY_EDIT);
         assert_int_equal(scenario_starts(stage.sim, "ship"), i / 2 ? 11 : 2);
         assert_int_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+        assert_false(ask(stage.sim->nodes[0], CONTROL_STATUS).is_named);
+        scenario_end(stage.sim);
+    }
+}
+
+// The node has claimed a block of due times ahead.
+static void due_times_after_leaving_succeed(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        const int64_t first_ms = scenario_time("2026-09-22 10:02:00");
+        const struct sim_job job = {.name = "work",
+                                    .every_ms = SECONDS(2),
+                                    .anchor_ms = first_ms,
+                                    .spread = DEFINITION_SPREAD_ALL,
+                                    .not_before_ms = first_ms - 1,
+                                    .not_after_ms = first_ms + (int64_t)SECONDS(21)};
+        struct stage stage = begin_stage(job, is_worker);
+        scenario_until(stage.sim, "2026-09-22 10:02:01");
+        remove_n3(&stage, BY_LEAVING);
+        assert_int_equal(scenario_starts(stage.sim, "ship"), 11);
         assert_false(ask(stage.sim->nodes[0], CONTROL_STATUS).is_named);
         scenario_end(stage.sim);
     }
@@ -552,8 +595,10 @@ int main(void)
         cmocka_unit_test(run_after_the_removal_makes_up_for_the_one_that_still_waits),
         cmocka_unit_test(node_that_is_selected_again_completes_the_run),
         cmocka_unit_test(online_node_closes_its_queued_task),
+        cmocka_unit_test(node_that_leaves_is_not_awaited),
         cmocka_unit_test(online_node_closes_its_retry),
         cmocka_unit_test(later_due_times_succeed_without_the_node),
+        cmocka_unit_test(due_times_after_leaving_succeed),
         cmocka_unit_test(queued_tasks_outlast_a_typo),
         cmocka_unit_test(missed_tasks_stay_missed_when_the_node_is_selected_again),
         cmocka_unit_test(cancellation_reaches_a_removed_node),
