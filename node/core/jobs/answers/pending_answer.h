@@ -126,7 +126,7 @@ struct answer_targets {         // the nodes to which the current query has gone
     bool may_grow;           // referrals are followed
     bool wants_all;          // a replica has referred to all nodes
     size_t informed_count;   // replicas that have not
-    bool spares_workers;     // the attached workers are too many to ask them all
+    bool spares_workers;     // the peers answer for the attached workers, mostly because those are many
     bool seeks_workers;      // once the peers have answered, some workers may be asked
     struct node_id *workers; // owned; those that any query of the request has chosen from many
     size_t worker_count, worker_capacity;

@@ -94,6 +94,14 @@ void completions_note_rewired(struct trigger_sources *sources)
     outbox_write_meta(&sources->self->outbox, COMPLETIONS_REWIRED_META, bytes_of(value, sizeof value));
 }
 
+// Returns true if the row may be one of a flood, from a worker or a key with limits.
+static bool may_flood(const struct trigger_sources *sources, const struct event_row *row)
+{
+    const struct job *job = jobs_find_present(sources->jobs, row_job(row));
+    return !job || fleet_is_worker(sources->fleet, &row->signer) ||
+           share_key_is_restricted(&sources->self->authority, &job->spec.signer);
+}
+
 void completions_check_rewired(struct trigger_sources *sources, const struct event_row *row)
 {
     enum { EDIT_MS = 1000 }; // time for the other records of one `apply` to arrive
@@ -102,12 +110,16 @@ void completions_check_rewired(struct trigger_sources *sources, const struct eve
     const int64_t own_ms = row->kind == EVENT_ROW_RESULT && row->is.result.started_ms
                                ? row->is.result.started_ms - (int64_t)row->is.result.usage.waited_ms
                                : row_written_ms(row);
-    const struct ledger_occurrence subject = inquiry_about_chain("", &root);
-    if (MAX_OF(root.time_ms ? root.time_ms : own_ms, root.pass.at_ms) <
-            sources->completions.rewired_ms + EDIT_MS &&
-        !ledger_root_is_zero(&root) && !fleet_is_worker(sources->fleet, &self->id))
-        inquiry_open(self, INQUIRY_CUT_OFF, &subject, inquiry_stagger_ms(self, EDIT_MS) + EDIT_MS / 2,
-                     sizeof(uint32_t));
+    if (MAX_OF(root.time_ms ? root.time_ms : own_ms, root.pass.at_ms) >=
+            sources->completions.rewired_ms + EDIT_MS ||
+        ledger_root_is_zero(&root) || fleet_is_worker(sources->fleet, &self->id))
+        return;
+    // One inquiry serves all chains of a root. With a job's name, it waits for the turn of that job or its
+    // key.
+    const struct ledger_occurrence subject =
+        inquiry_about_chain(may_flood(sources, row) ? row_job(row) : "", &root);
+    inquiry_open(self, INQUIRY_CUT_OFF, &subject, inquiry_stagger_ms(self, EDIT_MS) + EDIT_MS / 2,
+                 sizeof(uint32_t));
 }
 
 bool completions_joins_again(const struct job *job)

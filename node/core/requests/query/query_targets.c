@@ -16,7 +16,6 @@
 #include "node/core/jobs/replication/anti_entropy.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/query/query_window.h"
-#include "node/ledger/chain_key.h"
 #include "node/ledger/history_page.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -412,31 +411,6 @@ static bool ask_involved(struct ingest *ingest, struct answer *answer, const str
     return true;
 }
 
-struct steps {               // the jobs that a query about one chain run may concern
-    const struct job **jobs; // owned array; NULL until it is first needed
-    size_t count;
-};
-
-// Returns true for a worker on which no step of the query's chain has ever run. It has no record of the chain
-// run, and could only delay the answer.
-static bool is_outside_chain(const struct ingest *ingest, const struct answer *answer,
-                             const struct directory_node *node, struct steps *steps)
-{
-    const struct message_query *query = &answer->targets.query;
-    if (!query->chain.tag || !node->is_worker)
-        return false;
-    if (!steps->jobs) {
-        steps->jobs = base_alloc(ingest->jobs->count + 1, sizeof(struct job *));
-        for (size_t i = 0; i < ingest->jobs->count; i++)
-            if (chain_key_may_have_step(&query->chain.steps, chain_key_step(ingest->jobs->items[i]->name)))
-                steps->jobs[steps->count++] = ingest->jobs->items[i];
-    }
-    for (size_t i = 0; i < steps->count; i++)
-        if (worker_may_be_asked(ingest->jobs, &node->id, (uint8_t)query->type, steps->jobs[i]->name))
-            return false;
-    return true;
-}
-
 // Only a node itself knows its queue, its event log, and what it did before it came back online.
 static void ask_fleet(struct ingest *ingest, struct answer *answer)
 {
@@ -447,15 +421,12 @@ static void ask_fleet(struct ingest *ingest, struct answer *answer)
     const bool is_private = answer->targets.query.type == MESSAGE_QUERY_QUEUE ||
                             answer->targets.query.type == MESSAGE_QUERY_EVENT_LOG;
     size_t count = 0, capacity = 0, unasked_count = 0;
-    struct steps steps = {0};
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         if (is_spared(ingest, answer, &node->id)) {
             unasked_count += is_private && targets_is_unasked(ingest, answer, &node->id) &&
                              may_know_job(ingest, answer, &node->id);
             continue;
         }
-        if (is_outside_chain(ingest, answer, node, &steps))
-            continue;
         const struct contact_span span = contact_history_get(ingest->fleet, &node->id);
         if (may_spare && is_metered(ingest, &node->id) && span.is_alive &&
             span.until_ms - span.since_ms >= EVIDENCE_SYNC_MS)
@@ -463,7 +434,6 @@ static void ask_fleet(struct ingest *ingest, struct answer *answer)
         else
             (void)ask(ingest, answer, &node->id);
     }
-    free(steps.jobs);
     answer->targets.unasked_count = MAX_OF(answer->targets.unasked_count, unasked_count);
     if (count && !ask_involved(ingest, answer, spared, count))
         while (count)
@@ -503,9 +473,13 @@ void targets_query(struct ingest *ingest, struct answer *answer, const struct me
     const struct job *job = message->job[0] ? jobs_find(ingest->jobs, message->job) : NULL;
     struct node_id named;
     answer->targets.query = *message;
+    // A query about a chain run may cover the jobs of any worker, and one that does not answer must not hold
+    // up the chain. The peers' copies will do, because a step without a result is awaited.
+    const bool is_about_chain = message->chain.tag && !message->job[0];
     answer->targets.spares_workers =
-        !only_count && worker_are_many(ingest->jobs, job && job->row ? job : NULL);
-    answer->targets.seeks_workers = !only_count && !answer->node[0] && needs_latest_runs(answer);
+        !only_count && (is_about_chain || worker_are_many(ingest->jobs, job && job->row ? job : NULL));
+    answer->targets.seeks_workers =
+        !only_count && !answer->node[0] && needs_latest_runs(answer) && !(is_about_chain && answer->on_done);
     answer->targets.wants_all = false;
     answer->targets.informed_count = 0;
     report_offline(ingest, answer, only, only_count);

@@ -1,5 +1,6 @@
 // scenario_silent_worker.c - a worker stays online and answers no query. Jobs that do not run on it go on.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_malicious.h"
 #include "tests/sim/world/sim_protocol.h"
 
 static const char *const FIRST[] = {"main/first"}, *const PING[] = {"main/ping"};
@@ -66,11 +67,83 @@ static void failed_runs_of_the_worker_hold_up_no_other_summary(void **state)
     assert_chain_keeps_pace(sim, (struct sim_job){.spread = DEFINITION_SPREAD_ALL});
 }
 
+// Removes a dependency, which has the chain runs that began before then searched for steps that are cut off.
+static void rewire(struct sim *sim)
+{
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "pong", .waits = &AFTER_PING});
+    sim_run(sim, SECONDS(1));
+    scenario_delete(sim->nodes[0], "pong");
+}
+
+// A step is deleted while the one before it runs. Before that, the worker forges 0 or 1,000 old results.
+static void clean_up_after_an_edit_waits_for_no_worker(void **state)
+{
+    (void)state;
+    static const char *const SECOND[] = {"main/second"};
+    static const struct definition_trigger AFTER_ANY = {
+        .kind = DEFINITION_AFTER, .jobs = SECOND, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
+    for (int forged_count = 0; forged_count <= 1000; forged_count += 1000) {
+        struct sim *sim = begin();
+        struct sim_node *peer = sim->nodes[0], *worker = sim->nodes[1];
+        scenario_define(peer, &(struct sim_job){.name = "ping",
+                                                .every_ms = HOURS(24),
+                                                .spread = DEFINITION_SPREAD_ALL,
+                                                .workers = DEFINITION_WORKERS_YES});
+        scenario_define(peer,
+                        &(struct sim_job){.name = "first", .every_ms = HOURS(24), .work = {"for=3000"}});
+        scenario_define(peer, &(struct sim_job){.name = "second", .waits = &AFTER_FIRST});
+        scenario_define(peer, &(struct sim_job){.name = "tidy", .waits = &AFTER_ANY});
+        sim_run(sim, SECONDS(10));
+        rewire(sim);
+        const int64_t now_ms = sim_node_wall_ms(worker);
+        for (int i = 1; i <= forged_count; i++) {
+            struct ledger_result result = {.occurrence = sim_malicious_due(worker, "main/ping", now_ms - i),
+                                           .status = LEDGER_FAILED,
+                                           .ended_ms = now_ms};
+            result.occurrence.target = worker->identity->id;
+            sim_malicious_result(worker, peer, &result);
+            sim_run(sim, 1);
+        }
+        scenario_run_now(peer, "first");
+        sim_run(sim, SECONDS(1));
+        scenario_delete(peer, "second");
+        sim_run(sim, SECONDS(10));
+        assert_int_equal(scenario_starts(sim, "tidy"), 1);
+        scenario_end(sim);
+    }
+}
+
+// After an edit, the filter of the chain's query matches every job, and so also the worker's.
+static void serial_chain_waits_for_no_worker_whose_job_matches_its_filter(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ping",
+                                                     .every_ms = HOURS(24),
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .workers = DEFINITION_WORKERS_YES});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "second", .waits = &AFTER_FIRST});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "first",
+                                                     .every_ms = HOURS(24),
+                                                     .work = {"for=3000"},
+                                                     .is_serial_chain = true});
+    sim_run(sim, SECONDS(10));
+    scenario_run_now(sim->nodes[0], "first");
+    rewire(sim);
+    sim_run(sim, SECONDS(4));
+    scenario_run_now(sim->nodes[0], "first");
+    sim_run(sim, SECONDS(5));
+    assert_int_equal(scenario_starts(sim, "second"), 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(serial_chain_does_not_ask_a_worker_without_a_step),
         cmocka_unit_test(failed_runs_of_the_worker_hold_up_no_other_summary),
+        cmocka_unit_test(clean_up_after_an_edit_waits_for_no_worker),
+        cmocka_unit_test(serial_chain_waits_for_no_worker_whose_job_matches_its_filter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
