@@ -14,7 +14,6 @@
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/jobs/job/run_version.h"
 #include "node/core/jobs/run/local_runs.h"
-#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
@@ -378,18 +377,12 @@ void delivery_runs_receive(struct inbox *inbox, const struct node_id *from, stru
 
 // --- broadcasts that no node will run ---
 
-bool delivery_runs_record_unowed(struct schedule *schedule, const struct job *job, struct backlog_row *row,
-                                 enum task_nodes_fate fate)
+void delivery_runs_keep_until_recorded(struct inbox *inbox, const struct hash *cause,
+                                       enum task_nodes_fate fate)
 {
-    if (!bind(schedule, job, row))
-        return true;
-    restore(schedule, job, row);
-    if (!backlog_review_unowed(schedule, job, row))
-        return false;
-    struct delivery_run *run = find_run(inbox_of(schedule, job, row), &row->key.cause);
+    struct delivery_run *run = find_run(inbox, cause);
     run->fate = fate;
     run->is_recorded = false;
-    return true;
 }
 
 struct range delivery_runs_skip_unrecorded(const struct inbox *inbox, struct range range)

@@ -37,10 +37,10 @@ void delivery_runs_send(struct schedule *schedule, const struct job *job, const 
 void delivery_runs_receive(struct inbox *inbox, const struct node_id *from,
                            struct bytes records); // INBOX_CAUSE
 
-// Has a skip record written for a broadcast that is stranded or abandoned. An abandoned one is deleted once
-// the record exists. Returns false if the pace of the job's key does not allow it now.
-bool delivery_runs_record_unowed(struct schedule *schedule, const struct job *job, struct backlog_row *row,
-                                 enum task_nodes_fate fate);
+// Keeps a pinned broadcast that is stranded or abandoned until the inquiry about its run has ended. An
+// abandoned one is then deleted.
+void delivery_runs_keep_until_recorded(struct inbox *inbox, const struct hash *cause,
+                                       enum task_nodes_fate fate);
 // Returns the part of `range` after the broadcasts that still await that record. It may be empty.
 struct range delivery_runs_skip_unrecorded(const struct inbox *inbox, struct range range);
 

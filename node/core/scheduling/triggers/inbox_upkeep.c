@@ -13,6 +13,7 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/task_nodes.h"
 #include "node/core/jobs/job/worker_scope.h"
+#include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/triggers/delivery_runs.h"
@@ -151,7 +152,13 @@ static uint64_t review_request(struct inbox *inbox, const struct job *job, struc
     const enum task_nodes_fate fate = task_nodes_judge(schedule->jobs, job, stamp_wall_ms(row->stamp));
     if (fate == TASK_NODES_UNDECIDED)
         return UNDECIDED_MS;
-    return fate == TASK_NODES_TAKEN || delivery_runs_record_unowed(schedule, job, row, fate) ? 0 : RETRY_MS;
+    if (fate == TASK_NODES_TAKEN || !DELIVERY_RUNS_SOURCE.bind(schedule, job, row))
+        return 0;
+    DELIVERY_RUNS_SOURCE.restore(schedule, job, row);
+    if (!backlog_review_unowed(schedule, job, row))
+        return RETRY_MS;
+    delivery_runs_keep_until_recorded(inbox, &row->key.cause, fate);
+    return 0;
 }
 
 static void record_stranded(const struct inbox_read *read)
