@@ -147,6 +147,9 @@
     ROW(SUMMARY_NODE_REMOVED, OTHER, \
         "a node was removed before its task had succeeded, so that run did not trigger the jobs that wait for " \
         "all nodes; start those, or this job, with `katydid run`") \
+    ROW(SUMMARY_NODE_DRAINED, OTHER, \
+        "a drained node skipped its task, so that run did not trigger the jobs that wait for all nodes; end the " \
+        "drain, or exclude the node with --not-node, then use `katydid run`") \
     ROW(FAILED_ON_OFFLINE_NODE, OTHER, \
         "{outcome} on {node}, which is now offline; see `katydid runs {job:job} --node {node}`") \
     ROW(HEALTH_REPORTS_DROPPED, OTHER, \

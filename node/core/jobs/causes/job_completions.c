@@ -528,7 +528,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
                           !(row->kind == EVENT_ROW_SKIP && upstream_is_cut_off(row->is.skip.reason)) &&
                           had_own_task(sources, &fields);
     if (fields.is_summary && fields.result.status == LEDGER_OK) // any other outcome may still rise
-        summaries_open(sources->self, fields.occurrence)->is_done = true;
+        summaries_note_success(sources->jobs, &fields.occurrence, fields.result.ended_ms);
     if (is_untriggered(row)) // no outcome, so that it fires no trigger
         fields.result.status = LEDGER_OPEN;
     if ((completions_is_awaited(sources, fields.occurrence.job, fields.result.status) ||

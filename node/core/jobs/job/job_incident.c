@@ -47,6 +47,9 @@ int64_t incident_find_problem(const struct self *self, const struct job *job, st
     if (outcomes_of(job)->incident_why == REASON_SUMMARY_NODE_REMOVED &&
         outcomes_last_good_task_ms(job) > at_ms)
         return 0;
+    if (outcomes_of(job)->incident_why == REASON_SUMMARY_NODE_DRAINED &&
+        outcomes_of(job)->all_good_ms > at_ms)
+        return 0;
     *ret = reason_make(outcomes_of(job)->incident_why);
     return at_ms;
 }

@@ -356,6 +356,12 @@ const struct job_node_outcomes *outcomes_find_node(const struct job *job, const 
     return sorted_lookup(SORTED(all->nodes, all->node_count, sorted_by_node), node);
 }
 
+void outcomes_add_good_summary(struct job *job, int64_t ended_ms)
+{
+    struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
+    outcomes->all_good_ms = MAX_OF(outcomes->all_good_ms, ended_ms);
+}
+
 int64_t outcomes_last_good_task_ms(const struct job *job)
 {
     int64_t good_ms = 0;

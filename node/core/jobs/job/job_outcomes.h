@@ -52,8 +52,9 @@ struct job_outcomes {
     struct job_last outage;  // the latest run that did not happen because a node was offline
     struct job_last failure; // the latest failure of any other kind
     int64_t good_ms;         // due time of the latest success, or 0 if unknown
-    int64_t served_ms;       // wall time at which a run last ended, or was skipped by a pause
-    int64_t progress_ms;     // wall time at which any attempt or task last ended
+    int64_t all_good_ms; // wall time at which the latest run with a summary succeeded on all its nodes, or 0
+    int64_t served_ms;   // wall time at which a run last ended, or was skipped by a pause
+    int64_t progress_ms; // wall time at which any attempt or task last ended
     uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
     int64_t incident_ms;     // wall time of the latest (job_incident.h), or 0
     enum reason_code incident_why;
@@ -84,6 +85,7 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
 // Notes that a run was given up at wall time `at_ms` without a summary
 // (job/run_record.h).
 void outcomes_add_incident(struct job *job, enum reason_code why, int64_t at_ms);
+void outcomes_add_good_summary(struct job *job, int64_t ended_ms); // raises `all_good_ms`
 // Frees all outcomes and reports. Called when a job is freed, or created again under the same name.
 void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.

@@ -153,6 +153,14 @@ void summaries_note(struct self *self, const struct event_row *row)
     search->next_since_ms = search->next_since_ms ? MIN_OF(search->next_since_ms, since_ms) : since_ms;
 }
 
+void summaries_note_success(struct jobs *jobs, const struct ledger_occurrence *run, int64_t ended_ms)
+{
+    struct job *job = jobs_find_incarnation(jobs, run->job, run->incarnation);
+    summaries_open(jobs->self, *run)->is_done = true;
+    if (job)
+        outcomes_add_good_summary(job, MIN_OF(ended_ms, jobs->self->wall_ms));
+}
+
 void summaries_watch(struct jobs *jobs, const struct job *job, struct inquiry *run,
                      const struct node_id *node)
 {

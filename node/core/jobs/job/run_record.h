@@ -91,6 +91,8 @@ struct summaries_item *summaries_open(struct self *self, struct ledger_occurrenc
 bool summaries_has_room(const struct self *self, const char *job);
 // Notes that a task has ended. Without room, the job's history is searched for it later.
 void summaries_note(struct self *self, const struct event_row *row);
+// Notes that the summary of a success has arrived, which ended at the wall time `ended_ms`.
+void summaries_note_success(struct jobs *jobs, const struct ledger_occurrence *run, int64_t ended_ms);
 // Has the run checked soon after `node`, which may be NULL, leaves the job. One node stands for all that the
 // run waits for, because the run cannot end before that one's task has.
 void summaries_watch(struct jobs *jobs, const struct job *job, struct inquiry *run,

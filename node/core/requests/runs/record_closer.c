@@ -246,6 +246,7 @@ struct gaps {                      // what the tasks without a success say about
     bool has_unreached;            // a node has been out of contact since before the run
     bool has_removed;              // a node without a success is no longer one of the job's nodes
     bool has_current;              // such a node still is, so the job's health shows its task
+    bool has_drained;              // a node has skipped its task because it was drained
     const struct node_id *awaited; // an online node that has no record yet, or NULL
     const struct node_id *watched; // such a node, or an offline one that is awaited, or NULL
     int64_t ended_ms;              // the latest end of any task
@@ -267,6 +268,7 @@ static struct gaps find_gaps(const struct ingest *ingest, const struct job *job,
         gaps.has_failure |= !task->is_derived && status != LEDGER_OPEN;
         const bool is_current = task_nodes_is_current(ingest->jobs, job, node),
                    is_offline = fleet_is_offline(ingest->fleet, node);
+        gaps.has_drained |= status == LEDGER_SKIPPED && reason_code(task->reason) == REASON_DRAINED;
         gaps.has_removed |= !is_current && status != LEDGER_CANCELLED;
         gaps.has_current |= is_current && ledger_status_is(status, LEDGER_IS_PROBLEM);
         if (status == LEDGER_OPEN && (is_offline || task->is_derived) && !tally_is_removed(ingest, task))
@@ -398,6 +400,9 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
     else if (is_ok_awaited && gaps.has_removed && !gaps.has_current &&
              outcomes_last_good_task_ms(job) <= MAX_OF(gaps.ended_ms, item->began_ms))
         give_up(ingest, inquiry, REASON_SUMMARY_NODE_REMOVED);
+    else if (is_ok_awaited && gaps.has_drained && outcome.status == LEDGER_SKIPPED &&
+             run_kind_of_key(&run->key) == RUN_CALENDAR) // any other task starts after the drain
+        give_up(ingest, inquiry, REASON_SUMMARY_NODE_DRAINED);
     write_summary(ingest, inquiry, run);
     return true;
 }

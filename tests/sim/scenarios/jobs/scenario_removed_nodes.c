@@ -237,6 +237,34 @@ static void due_times_after_leaving_succeed(void **state)
     }
 }
 
+static void drain_n3(struct sim *sim, bool undo)
+{
+    const struct control_request request = {.kind = CONTROL_DRAIN, .now = true, .undo = undo};
+    sim_answer_free(sim_client_request(sim, sim->nodes[2], &request));
+}
+
+static void drain_that_stops_a_scheduled_chain_is_reported(void **state)
+{
+    (void)state;
+    for (int is_worker = 0; is_worker < 2; is_worker++) {
+        const struct sim_job job = {.name = "work",
+                                    .every_ms = MINUTES(1),
+                                    .anchor_ms = scenario_time("2026-09-22 10:01:00"),
+                                    .spread = DEFINITION_SPREAD_ALL};
+        struct sim *sim = begin_stage(job, is_worker).sim;
+        scenario_until(sim, "2026-09-22 10:01:30");
+        drain_n3(sim, false);
+        assert_named(sim, false);
+        scenario_until(sim, "2026-09-22 10:05:10");
+        assert_stopped(sim, 5, 1);
+        drain_n3(sim, true);
+        scenario_until(sim, "2026-09-22 10:06:10");
+        assert_int_equal(scenario_starts(sim, "ship"), 2);
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
 static void mistype_label(const struct stage *stage, uint64_t for_ms)
 {
     struct sim_node *const *nodes = stage->sim->nodes;
@@ -599,6 +627,7 @@ int main(void)
         cmocka_unit_test(online_node_closes_its_retry),
         cmocka_unit_test(later_due_times_succeed_without_the_node),
         cmocka_unit_test(due_times_after_leaving_succeed),
+        cmocka_unit_test(drain_that_stops_a_scheduled_chain_is_reported),
         cmocka_unit_test(queued_tasks_outlast_a_typo),
         cmocka_unit_test(missed_tasks_stay_missed_when_the_node_is_selected_again),
         cmocka_unit_test(cancellation_reaches_a_removed_node),
