@@ -77,6 +77,7 @@ struct run {
     struct frame ended;   // the ENDED or DENIED frame
     struct buffer values; // owned; the data of the ENDED frame
     struct buffer cause_record; // owned; the event or run request, which may expire before the run ends
+    struct ledger_root root; // at the start; for the result, if the job is deleted and added again meanwhile
     struct run_payload payload;
     struct log log;
     struct vote_round *round;  // owned; NULL unless the runner has asked for votes (scheduler/vote_wait.h)

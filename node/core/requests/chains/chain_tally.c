@@ -156,14 +156,14 @@ static void add_edges(struct chain_tally *tally, struct trigger_sources *sources
 // outcome.
 static bool lacks_summary(const struct ingest *ingest, const struct chain_step *step)
 {
-    if (step->state != STEP_ENDED || !step->run_count || !step->runs->row->is_derived ||
-        (step->job && step->job->spec.is_per_node))
+    if (step->state != STEP_ENDED || !step->run_count || !step->runs->row->is_derived)
         return false;
+    const uint64_t incarnation = step->runs->row->incarnation;
+    const struct job *job = step->job && step->job->incarnation == incarnation ? step->job : NULL;
     const struct table_job *row = jobs_row(ingest->jobs, step->name);
-    return row && completions_has_next_step(ingest->sources, step->name) &&
-           step->runs->result.ended_ms > (step->job
-                                              ? stamp_wall_ms(step->job->spec.since)
-                                              : table_job_deleted_ms(row, step->runs->row->incarnation));
+    return row && !(job && job->spec.is_per_node) && completions_has_next_step(ingest->sources, step->name) &&
+           step->runs->result.ended_ms >
+               (job ? stamp_wall_ms(job->spec.since) : table_job_deleted_ms(row, incarnation));
 }
 
 // Decides the steps in topological order, by a depth-first search. In a cycle, one input still counts as

@@ -623,7 +623,10 @@ void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t r
                                                           : REASON_CONST(TRIGGERS_EDITED)};
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
     dropped_end_schedule(schedule, job);
-    if (job->spec.has_dependencies && schedule->self->is_ready)
+    // Nothing signs the outcome of a run on every node once its job is deleted, or runs on one node.
+    const bool loses_summary =
+        job->spec.is_per_node && !may_continue && completions_has_next_step(schedule->sources, job->name);
+    if ((job->spec.has_dependencies || loses_summary) && schedule->self->is_ready)
         completions_note_rewired(schedule->sources);
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (removed >> i & 1)

@@ -5,6 +5,7 @@
 #include "crdt/table_record.h"
 #include "node/core/event.h"
 #include "node/core/fleet/state/self.h"
+#include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/run/local_runs.h"
@@ -210,6 +211,7 @@ static struct run *add_run(struct schedule *schedule, struct job *job, const str
 {
     struct run *run = runs_add(schedule->runs, &frame->run, job);
     run->key = *key;
+    run->root = cause_root(schedule->sources, job, key);
     run->attempt = frame->start.attempt;
     run->start = frame->start;
     run->command = frame->record;

@@ -180,8 +180,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
     // If the clock was set back a little, the result must still follow its causes, or it triggers nothing.
     if (result.started_ms <= schedule->self->wall_ms + CLOCK_HORIZON_MS)
         result.ended_ms = MAX_OF(result.ended_ms, result.started_ms);
+    result.root = job ? cause_root(schedule->sources, job, &key) : run->root;
     if (job) {
-        result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
             result.receipt = ended->result.receipt;
         starts_waive(schedule, job, &result);
@@ -431,6 +431,8 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
         return;
     attempt_move(&run->progress, ATTEMPT_RUNNING);
     keep_cause_record(schedule, run);
+    if (job_of(schedule, run))
+        run->root = cause_root(schedule->sources, job_of(schedule, run), &run->key);
     record_start(schedule, run, frame->started_ms);
     plan_check(schedule, run);
     const struct ledger_result so_far = result_of(run, LEDGER_OPEN, REASON_CONST(RUNNING));

@@ -431,6 +431,32 @@ static void removed_step_is_cleaned_up_after_all_else(void **state)
     }
 }
 
+// As by `rm` and `apply`, while the step runs.
+static void step_that_is_added_again_leaves_no_chain_run_open(void **state)
+{
+    (void)state;
+    static const struct {
+        enum step step;
+        unsigned spread;
+        uint64_t at_ms;
+        const char *letters, *starts;
+    } CASES[] = {{STOP, 0, 2000, "oooooo", "111111"},
+                 {LEFT, 0, 6000, "oooooo", "111111"},
+                 {STOP, 0x3f, 2000, "c---oo", "400044"},
+                 {LEFT, 0x3f, 6000, "oco-oo", "444044"}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct sim *sim = begin(0, CASES[i].spread);
+        const struct sim_job job = sim_jobs_find(sim, name_short_job(NAMES[CASES[i].step]))->job;
+        go(sim, CASES[i].at_ms);
+        scenario_delete(sim->nodes[0], job.name);
+        define(sim, job);
+        sim_run(sim, MINUTES(1));
+        assert_starts(sim, CASES[i].starts);
+        assert_chain(sim, CASES[i].spread ? LEDGER_CANCELLED : LEDGER_OK, CASES[i].letters);
+        scenario_end(sim);
+    }
+}
+
 static void cancel_ends_the_wait_for_an_offline_node(void **state)
 {
     (void)state;
@@ -493,6 +519,7 @@ int main(void)
         cmocka_unit_test(cancelled_chain_cleans_up_and_can_be_continued),
         cmocka_unit_test(steps_stay_what_they_were),
         cmocka_unit_test(removed_step_is_cleaned_up_after_all_else),
+        cmocka_unit_test(step_that_is_added_again_leaves_no_chain_run_open),
         cmocka_unit_test(cancel_ends_the_wait_for_an_offline_node),
         cmocka_unit_test(node_of_a_pinned_step_may_die_for_good),
         cmocka_unit_test(removing_a_step_turns_no_failure_into_a_success),
