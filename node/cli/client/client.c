@@ -29,7 +29,7 @@ enum {
 
 static struct print_text agent_version; // from the last status that this process has received, or ""
 
-// What this process knows about its requests through a tunnel, on all of its connections
+// What this process knows about its requests, on all of its connections
 static struct {
     bool has_broken_off;                             // a connection has failed, or a reply was not understood
     unsigned sent_count, answered_count, made_count; // of those that change something
@@ -390,7 +390,9 @@ static bool reconnect(struct client *client)
 {
     client->is_truncated = client->reply_count > 0;
     if (client->is_truncated)
-        return fail_request(client, "the agent disconnected in the middle of its response; try again");
+        return fail_request(client, changes.sent_count
+                                        ? "the agent disconnected in the middle of its response"
+                                        : "the agent disconnected in the middle of its response; try again");
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
         return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
                                     "clients are connected; see its log");
@@ -405,9 +407,12 @@ static bool reconnect(struct client *client)
                                       : connect_control(client->directory, &client->socket);
     if (error == -ENOTCONN)
         return fail_request(client, "the ssh connection was lost, and cannot be opened again");
+    changes.has_broken_off |= error && changes.sent_count; // to repeat the command could repeat a run
     if (error)
-        return fail_request(client,
-                            "the agent stopped before it answered; start it again and repeat the command");
+        return fail_request(
+            client, changes.sent_count
+                        ? "the agent stopped before it answered"
+                        : "the agent stopped before it answered; start it again and repeat the command");
     buffer_clear(&client->input);
     client->decoded_size = 0;
     write_request(client);

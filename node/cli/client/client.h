@@ -65,7 +65,8 @@ bool client_open_until(const struct client *origin, uint64_t *end_ms, struct cli
 int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
 // Returns a non-blocking connection to the agent in `directory`, a string, or -errno.
 int client_connect_raw(void *directory) WARN_UNUSED;
-// If a connection through ssh has failed, prints whether the command's changes were made.
+// If a connection through ssh has failed, or the agent has stopped after a change was sent, prints whether
+// the command's changes were made.
 void client_notice_changes(void);
 void client_close(struct client *client); // safe on a zeroed struct
 

@@ -230,6 +230,17 @@ class ChainRuns(fleet_case.FleetCase):
             self.assertIn("first: ok, took", command.communicate(timeout=60)[0])
         self.assertEqual(command.returncode, fleet.DONE)
 
+    def test_wait_that_loses_its_agent_does_not_advise_a_second_run(self):
+        self.toggle("first.slow")
+        self.define(first="node: one")
+        with subprocess.Popen(self.node.command("run", "first", "--wait"), stderr=subprocess.PIPE, text=True,
+                              env=self.fleet.environment) as command:
+            fleet.wait_until(lambda: self.log("first"), 20, "the job runs")
+            self.node.kill()
+            said = command.communicate(timeout=60)[1]
+        self.assertIn("katydid history", said)
+        self.assertNotIn("repeat", said)
+
     def test_clean_up_follows_a_cancel_between_two_attempts(self):
         self.define(first="node: one", left="after: {job: first}, spread: all", sweep="after: {job: left, outcome: any}")
         self.node.run("set", "first", "--retries", "2", "--retry-delay", "1h")
