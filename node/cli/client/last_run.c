@@ -64,6 +64,7 @@ struct last_run last_run_find(const struct control_run *rows, size_t count, enum
         const bool fits = run_status_of_reply(run) == wanted || run_status_of_reply(culprit) == wanted;
         if (!last.count || (fits && !is_match)) {
             last = describe(run, culprit);
+            last.has_later = run != rows && culprit->has_run;
             is_match = fits;
         }
         last.count += MAX_OF(run->count, (uint64_t)1);

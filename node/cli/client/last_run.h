@@ -20,7 +20,8 @@ struct last_run { // all fields but the last two describe the same run
     int64_t at_ms; // wall time at which the run was due or, if it has no due time, started
     struct run_id run;
     struct ledger_root root;
-    bool is_first; // it has begun its chain run
+    bool has_later; // the job's name stands for a later run, as of another node, so this one needs its id
+    bool is_first;  // it has begun its chain run
     uint64_t output_bytes;
     char node[NAME_SIZE];
     struct reason reason;

@@ -14,6 +14,7 @@ class Rolling(three_nodes.ThreeNodeCase):
         self.node = self.nodes[0]
         self.check_order_and_wait()
         self.check_stop_and_resume()
+        self.check_failure_in_the_last_stage()
         self.check_owner_killed()
 
     def check_order_and_wait(self):
@@ -36,10 +37,15 @@ class Rolling(three_nodes.ThreeNodeCase):
         self.assertEqual([part["outcome"] for part in end["tasks"]], ["ok", "failed"])
         os.mkdir(mended)
         self.assertEqual(len(mark.starts()), 2)
-        self.nodes[1].run("resume", "stops")
+        self.assertNotIn("retry", self.nodes[1].run("resume", "stops").stderr)
         self.assertEqual([part["attempt"] for part in self.fanout(self.node, "stops", "ok")["tasks"]], [1, 2, 1])
         first, second, again, third = [node for _, _, node, _ in mark.starts()]
         self.assertEqual((second, sorted((first, second, third))), (again, list(three_nodes.NAMES)))
+
+    def check_failure_in_the_last_stage(self):
+        self.node.add("last", *LATER, "--rolling", "1", "--shell", f"test $KATYDID_NODE != {three_nodes.NAMES[-1]}")
+        self.node.run("run", "last", "--wait", status=fleet.FAILED)
+        self.assertIn("`katydid retry last`", self.node.run("resume", "last").stderr)
 
     def check_owner_killed(self):
         """Nodes run in name order, so the owner has finished and the second node is blocking the rollout.

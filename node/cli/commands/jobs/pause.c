@@ -7,6 +7,7 @@
 #include "node/cli/client/active_runs.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/job_selection.h"
+#include "node/cli/client/last_run.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
@@ -37,6 +38,7 @@ struct change { // one command on all the jobs that its arguments select
     bool needs_only_names;   // see job_view.h
     struct pause pause;      // the options of `pause`
     int pause_status;        // a command_status; a pause that may not hold is still submitted
+    bool awaits_rollout;     // for `resume`: the last job is a rolling one without a pause
     struct buffer lifted;    // owned; for `resume`, the ids of the pauses that it ends
     json_t *results;         // owned; one object per signed record
     struct dropped *dropped; // owned; for `rm`, one per name
@@ -205,6 +207,7 @@ static int resume_job(struct change *change, const struct job_view *view)
     const struct definition *definition = &view->signed_.definition;
     buffer_add(&change->lifted, ids, count * sizeof *ids);
     const bool is_held = change->is_held[change->at];
+    change->awaits_rollout = count == 0 && !is_held && definition->fanout.kind == SPREAD_ROLLING;
     if (count == 0 && (is_held || definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = view->signed_.id.hash;
     if (count)
@@ -228,6 +231,19 @@ static int check_resumed(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
+// A rollout whose last stage has failed has ended, so a resume does not repeat its tasks.
+static void notice_ended_rollout(struct change *change)
+{
+    const char *job = change->names.list[0];
+    const struct last_run last =
+        last_run_fetch(&change->session.client, job, LEDGER_FAILED, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
+    if (last.count && !last.has_later && !reason_find(last.reason.packed, REASON_ROLLOUT_STOPPED))
+        print_notice(
+            "the last rollout of %s has ended, so none is resumed; `katydid retry %s` repeats the tasks "
+            "that did not succeed",
+            name_short_job(job), name_short_job(job));
+}
+
 int commands_resume(const struct command_line *line)
 {
     CLEANUP(change_deinit)
@@ -237,6 +253,8 @@ int commands_resume(const struct command_line *line)
     RETURN_IF_ERROR(select_jobs(&change));
     RETURN_IF_ERROR(find_held(&change));
     RETURN_IF_ERROR(sign_selected(&change));
+    if (change.awaits_rollout && change.names.count == 1)
+        notice_ended_rollout(&change);
     RETURN_IF_ERROR(put_and_print(&change));
     if (change.session.is_printing)
         return COMMAND_DONE;
