@@ -54,6 +54,15 @@ class Ensure(fleet_case.FleetCase):
         device.run("drain", "--undo")
         self.expect("ensure g two")
 
+    def test_a_failure_is_found_behind_a_later_success_of_another_node(self):
+        self.nas.add("app", "--ensure", "--shell", "test $KATYDID_NODE = two || { echo disk full; exit 1; }")
+        fleet.wait_until(lambda: self.nas.ended("app", "failed"), 30, "nas has failed")
+        self.fleet.join("two", self.nas)
+        fleet.wait_until(lambda: self.nas.ended("app", "ok"), 30, "two has succeeded")
+        run = self.nas.ended("app", "failed")[0]["run"][:8]
+        self.assertIn(f"`katydid logs {run}`", self.nas.run("status", status=fleet.FAILED).stdout)
+        self.nas.run("retry", "app", "--on", "nas")
+
     def test_a_new_node_waits_for_its_secret(self):
         other = self.fleet.join("other", self.nas, "--label", "role=device")
         self.nas.run("secret", "set", "TOKEN", "--where", "role=device", "--workers", stdin="first-value")

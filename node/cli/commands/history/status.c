@@ -237,11 +237,12 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
         return false;
     const struct print_text repeats = print_format(", %llu times%s in a row", (unsigned long long)last.count,
                                                    last.has_more ? " or more" : "");
-    AUTO_FREE char *text = print_new(
-        "job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(last.status),
-        print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text, last.node[0] ? " on " : "",
-        last.node, last.count > 1 ? repeats.text : "", last.reason.packed[0] ? ": " : "",
-        reason_text(last.reason.packed).text, last.output_bytes ? "logs" : "why", name);
+    AUTO_FREE char *text =
+        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(last.status),
+                  print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text,
+                  last.node[0] ? " on " : "", last.node, last.count > 1 ? repeats.text : "",
+                  last.reason.packed[0] ? ": " : "", reason_text(last.reason.packed).text,
+                  last.output_bytes ? "logs" : "why", last.has_later ? print_hex(&last.run, 4).text : name);
     print_marked(text);
     *APPEND(overview->covered, overview->covered_count, overview->covered_capacity) =
         reason_make(REASON_FINDING_JOB_PROBLEM, job->name, last.reason.packed);

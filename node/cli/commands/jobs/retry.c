@@ -182,17 +182,39 @@ static int check_selected(struct repeat *repeat)
                 : COMMAND_DONE;
 }
 
-static int find_run(struct repeat *repeat, const char *typed)
+// Loads the named run, or else the job's last one, on `node` unless that is NULL.
+static void load_run(struct repeat *repeat, const struct run_ref *ref, const char *node)
+{
+    struct client *client = &repeat->session.client;
+    struct control_reply reply;
+    task_rows_deinit(&repeat->runs);
+    task_rows_deinit(&repeat->tasks);
+    repeat->runs = repeat->tasks = (struct task_rows){0};
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
+                                                  .job = ref->job,
+                                                  .run = ref->run,
+                                                  .node = node,
+                                                  .limit = ref->run[0] ? 2 : 1});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
+        task_rows_add(reply.is.run.is_task ? &repeat->tasks : &repeat->runs, &reply.is.run);
+}
+
+// Returns true if the run has one task, on another node than `node`. With `ensure`, a boot or a file, each
+// node has runs of its own.
+static bool is_of_other_node(const struct repeat *repeat, const char *node)
+{
+    return repeat->runs.count && !repeat->tasks.count && repeat->runs.rows->node[0] &&
+           strcmp(repeat->runs.rows->node, node) != 0;
+}
+
+static int find_run(struct repeat *repeat, const char *typed, const char *only)
 {
     struct client *client = &repeat->session.client;
     struct run_ref ref;
-    struct control_reply reply;
     RETURN_IF_ERROR(run_ref_resolve(client, typed, &ref));
-    client_send(client,
-                &(struct control_request){
-                    .kind = CONTROL_RUNS, .job = ref.job, .run = ref.run, .limit = ref.run[0] ? 2 : 1});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        task_rows_add(reply.is.run.is_task ? &repeat->tasks : &repeat->runs, &reply.is.run);
+    load_run(repeat, &ref, NULL);
+    if (only && !ref.run[0] && is_of_other_node(repeat, only))
+        load_run(repeat, &ref, only);
     if (!client_has_answer(client))
         return client_end(client);
     if (repeat->runs.count > 1)
@@ -473,7 +495,7 @@ int commands_retry(const struct command_line *line)
     CLEANUP(retry_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
     CLEANUP(chain_view_deinit) struct chain_view view = {0};
     RETURN_IF_ERROR(session_open_signing(line, &repeat.session));
-    RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0)));
+    RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0), only));
     repeat.is_again = is_again && run_status_of_reply(repeat.run) == LEDGER_OK;
     const bool is_whole = !only && !repeat.is_again && retry_chain_is_meant(&repeat, &view);
     RETURN_IF_ERROR(retry_chain_check_serial(&repeat, is_whole));
