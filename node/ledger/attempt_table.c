@@ -238,6 +238,8 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
             attempt->definition_ms = claim->at_ms;
             attempt->waived_count = (uint8_t)claim->waived_count;
         }
+        if (claim->node_count && (!attempt->node_count || claim->at_ms >= attempt->definition_ms))
+            attempt->node_count = (uint16_t)claim->node_count;
         if (order <= 0)
             continue; // the attempt already has a claim of this epoch or a newer one
         attempt->epoch = claim->epoch;

@@ -60,6 +60,7 @@ struct attempt {
     uint8_t waived_count;   // from the result, or else the claim (retry_backoff.h)
     uint8_t loss;           // enum attempts_loss
     uint16_t awaited_total; // all nodes of a rollout whose result says that it waits for offline ones; or 0
+    uint16_t node_count;    // from the latest claim that has one, or 0
     bool awaits_silent;     // the result has stopped a rollout only for a silent node (rollout_batches.h)
     bool has_started;       // the result shows that the command was started
     bool has_failed_collection; // so `files` lacks some or all of what the command has left

@@ -78,6 +78,21 @@ struct rollout rollout_of(const struct attempt_table *table, const struct defini
     return rollout;
 }
 
+bool rollout_may_change(const struct rollout *rollout)
+{
+    return !rollout->tasks.ok_count && !rollout->tasks.open_count;
+}
+
+uint32_t rollout_node_count(const struct attempts_row *parent, const struct rollout *rollout)
+{
+    const uint32_t awaited_count =
+        rollout_awaits_nodes(parent) ? attempts_last_ended(parent)->awaited_total : 0;
+    for (size_t i = rollout->tasks.ok_count ? parent->attempt_count : 0; i-- > 0;)
+        if (parent->attempts[i].node_count)
+            return MAX_OF(awaited_count, (uint32_t)parent->attempts[i].node_count);
+    return awaited_count;
+}
+
 bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms)
 {
     const struct attempt *stop = attempts_last_ended(parent);

@@ -30,6 +30,11 @@ struct rollout { // summary of the tasks in the attempt table
 
 struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
                           const struct attempts_row *parent, int64_t resumed_ms);
+// Returns true while no task has succeeded or is open. The run may then take another version and other nodes.
+bool rollout_may_change(const struct rollout *rollout);
+// Returns the number of nodes that owe the rolling run a task, as its claim or its wait for offline nodes has
+// stored it. Returns 0 if that is unknown or may still change.
+uint32_t rollout_node_count(const struct attempts_row *parent, const struct rollout *rollout);
 // Returns the attempt with which the rollout was last stopped, or NULL.
 const struct attempt *rollout_last_stop(const struct attempts_row *parent);
 // Returns true if the rollout has an interim result, and continues when offline nodes return.

@@ -148,8 +148,8 @@
         "a node was removed before its task had succeeded, so that run did not trigger the jobs that wait for " \
         "all nodes; start those, or this job, with `katydid run`") \
     ROW(SUMMARY_NODE_DRAINED, OTHER, \
-        "a drained node skipped its task, so that run did not trigger the jobs that wait for all nodes; end the " \
-        "drain, or exclude the node with --not-node, then use `katydid run`") \
+        "a drained node skipped its task, so the jobs that wait for all nodes have not started; once the node is " \
+        "undrained, excluded with --not-node or removed, `katydid run` starts a new run") \
     ROW(FAILED_ON_OFFLINE_NODE, OTHER, \
         "{outcome} on {node}, which is now offline; see `katydid runs {job:job} --node {node}`") \
     ROW(HEALTH_REPORTS_DROPPED, OTHER, \
@@ -349,7 +349,7 @@
     ROW(ROLLOUT_AWAITS_REBOOT, OTHER, \
         "{node} went offline during its task, and has up to 10 minutes to return before the task is lost") \
     ROW(ROLLOUT_NODES_REMOVED, OTHER, \
-        "the job stopped selecting {node}[ and {more:number} more] during the rollout") \
+        "nodes that were removed from the job or the fleet before their turn: {count:number}") \
     ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
     ROW(FANOUT_TOO_MANY_NODES, OTHER, "a rollout covers at most 2048 nodes; select fewer with --where") \
     ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total time limit has passed") \

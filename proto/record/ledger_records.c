@@ -327,6 +327,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_INSTANT(11, struct ledger_claim, at_ms),
     CODEC_ANY(12, struct ledger_claim, is_rerun),
     CODEC_NUMBER(1000, struct ledger_claim, waived_count, 0, LIMIT_ATTEMPT_MAX - 1),
+    CODEC_NUMBER(1512, struct ledger_claim, node_count, 0, LIMIT_MEMBER_COUNT_MAX),
     CODEC_INSTANT(13, struct ledger_claim, local_ms),
     CODEC_INSTANT(520, struct ledger_claim, triggered_ms),
     CODEC_INSTANT(210, struct ledger_claim, root.time_ms),

@@ -147,6 +147,7 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     uint8_t member_change[LEDGER_MEMBER_CHANGE_SIZE];
     // In place of that of the outcome, if workers that depend on the job get the outcome
     struct bytes cause_record;
+    uint32_t node_count; // of a rolling run, when its first stage began; otherwise 0
     // If the run begins a chain: its steps at this time, each a u32 from chain_key_step()
     struct bytes steps;
 };

@@ -87,8 +87,7 @@ struct fanout {
     struct plan_turn *rest; // owned
     size_t rest_count, rest_capacity;
     uint32_t count;         // total number of tasks
-    uint32_t removed_count; // those among them whose nodes were removed from a rolling run before their turn
-    const char *removed;    // the name of one such node
+    uint32_t removed_count; // those of them whose nodes a rolling run has lost before their turn
     uint32_t free_count;    // numbered tasks that may be claimed now
 };
 
@@ -120,59 +119,35 @@ static bool is_absent(const struct fanout *fanout, const struct node_id *id)
                      (node->is_returning || !(node->takes_work || fanout->job->spec.ignores_drain)));
 }
 
-// Returns true if the rolling run, as it began, was meant for the node, and the node is still in the fleet.
-static bool is_owed(const struct fanout *fanout, const struct directory_node *node)
+// Returns true if the run's version selects the node now, and did at the wall time `begun_ms`.
+static bool is_selected(const struct fanout *fanout, const struct directory_node *node, int64_t begun_ms)
 {
-    const struct schedule *schedule = fanout->schedule;
-    const int64_t begun_ms = fanout->rollout.started_ms ? fanout->rollout.started_ms : INT64_MAX;
+    const struct definition *version =
+        fanout->version ? fanout->version : jobs_definition(fanout->schedule->jobs, fanout->job);
     const struct directory_node then = directory_node_at(node, begun_ms);
-    return fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
-           !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
-           !node->is_revoked &&
-           directory_node_is_selected(
-               &then, fanout->version ? fanout->version : jobs_definition(schedule->jobs, fanout->job)) &&
-           placement_allows(schedule->jobs, &fanout->key, &node->id);
+    return directory_node_is_selected(node, version) && directory_node_is_selected(&then, version);
 }
 
-// Returns true if an edit or a label has since taken the node out of the run.
-static bool is_removed(const struct fanout *fanout, const struct directory_node *node)
-{
-    return !directory_node_is_selected(node, jobs_definition(fanout->schedule->jobs, fanout->job)) ||
-           (fanout->version && !directory_node_is_selected(node, fanout->version));
-}
-
-// A node that is removed before its turn has missed the run, so a typo cannot make that run `ok`.
-static void count_removed(struct fanout *fanout, const struct directory_node *node)
-{
-    struct attempts_key key = fanout->key;
-    key.target = node->id;
-    if (attempts_find(&fanout->job->attempts, &key) ||
-        placement_is_done(fanout->schedule->jobs, &key, &node->id))
-        return;
-    fanout->count++;
-    fanout->removed_count++;
-    fanout->removed = node->name;
-}
-
-// Lists the remaining tasks of a rolling run.
+// Lists the remaining tasks of a rolling run, one for each eligible node that was in the fleet when the run
+// began.
 static void list_nodes(struct fanout *fanout)
 {
     const struct schedule *schedule = fanout->schedule;
     const struct jobs_reach reach = jobs_reach_of(schedule->jobs, fanout->job);
-    for (const struct directory_node *node = NULL;
-         (node = directory_next(&schedule->self->directory, node));) {
-        if (!is_owed(fanout, node))
-            continue;
-        if (is_removed(fanout, node))
-            count_removed(fanout, node);
-        else if (jobs_reaches(&reach, node))
+    int64_t begun_ms = fanout->rollout.started_ms ? fanout->rollout.started_ms : INT64_MAX;
+    for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
+        if (fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
+            !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
+            jobs_reaches(&reach, node) && is_selected(fanout, node, begun_ms) &&
+            placement_allows(schedule->jobs, &fanout->key, &node->id))
             add_if_new(fanout, (struct plan_turn){.target = node->id,
                                                   .name = node->name,
                                                   .may_sleep = fleet_may_sleep(schedule->fleet, &node->id),
                                                   .is_offline = is_absent(fanout, &node->id)});
-    }
-    if (rollout_awaits_nodes(row_of(fanout))) // one that has left the fleet has still missed the run
-        fanout->count = MAX_OF(fanout->count, (uint32_t)attempts_last_ended(row_of(fanout))->awaited_total);
+    // A node that is no longer listed has missed the run, so a typo in a label cannot make that run `ok`.
+    const uint32_t owed_count = rollout_node_count(row_of(fanout), &fanout->rollout);
+    fanout->removed_count = owed_count - MIN_OF(owed_count, fanout->count);
+    fanout->count += fanout->removed_count;
     plan_sort(fanout->rest, fanout->rest_count);
 }
 
@@ -239,6 +214,24 @@ void fanout_on_result(struct schedule *schedule, const struct job *job, const st
         timer_start(&self->timers, &schedule->roll_call_timer, self->now_ms, advance_all, schedule);
 }
 
+// Replaces the claim of the run's attempt `open`, unless an earlier process has made that.
+static void claim_again(struct fanout *fanout, struct ledger_claim claim, const struct attempt *open)
+{
+    claim.at_ms = MAX_OF(claim.at_ms, open->definition_ms + 1);
+    if (run_id_equal(&claim.run, &open->run))
+        schedule_write_claim(fanout->schedule, fanout->job, &claim);
+}
+
+static void store_node_count(struct fanout *fanout)
+{
+    const struct attempt *open = open_of(fanout->job, &fanout->key);
+    struct ledger_claim claim = schedule_claim_of(fanout->schedule, fanout->job, &fanout->key, open->number);
+    claim.definition = open->definition;
+    claim.node_count = fanout->count;
+    if (claim.node_count != open->node_count)
+        claim_again(fanout, claim, open);
+}
+
 // Claims a rollout's next `count` tasks, except those of nodes that are offline or miss the roll call.
 static void claim_batch(struct fanout *fanout, size_t count)
 {
@@ -255,6 +248,8 @@ static void claim_batch(struct fanout *fanout, size_t count)
     for (size_t i = 0; i < called; i++)
         if (roll_call_consume(schedule->net, &fanout->rest[i].target))
             fanout->rest[present++] = fanout->rest[i];
+    if (present && rollout_may_change(&fanout->rollout))
+        store_node_count(fanout);
     claim_tasks(fanout, present);
 }
 
@@ -297,9 +292,7 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
     struct reason reason = explain_counts(fanout);
     reason_append(&reason, note);
     if (fanout->removed_count && !note[0])
-        reason_append(
-            &reason,
-            reason_make(REASON_ROLLOUT_NODES_REMOVED, fanout->removed, fanout->removed_count - 1).packed);
+        reason_append(&reason, reason_make(REASON_ROLLOUT_NODES_REMOVED, fanout->removed_count).packed);
     if (status == LEDGER_OK && lists_are_mixed(fanout->job, &fanout->key))
         write_result(fanout, LEDGER_FAILED, REASON_CONST(LIST_CHANGED));
     else
@@ -572,17 +565,15 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
 static void choose_version(struct fanout *fanout)
 {
     struct job *job = fanout->job;
-    const struct run_outcome *tasks = &fanout->rollout.tasks;
     const struct attempt *open = open_of(job, &fanout->key);
-    if (tasks->ok_count || tasks->open_count || hash_equal(&open->definition, &job->spec.definition_id))
+    if (!rollout_may_change(&fanout->rollout) || hash_equal(&open->definition, &job->spec.definition_id))
         return;
     struct ledger_claim claim = schedule_claim_of(fanout->schedule, job, &fanout->key, open->number);
     if (attempts_last_ended(row_of(fanout)) && job->spec.fanout_kind == SPREAD_ROLLING &&
         run_version_is_of_schedule(job, &fanout->key))
         claim.definition = job->spec.definition_id;
-    claim.at_ms = MAX_OF(claim.at_ms, open->definition_ms + 1);
-    if (!hash_equal(&claim.definition, &open->definition) && run_id_equal(&claim.run, &open->run))
-        schedule_write_claim(fanout->schedule, job, &claim);
+    if (!hash_equal(&claim.definition, &open->definition))
+        claim_again(fanout, claim, open);
 }
 
 // Returns how the run is split into tasks. A run that cannot continue still counts its remaining tasks.

@@ -365,19 +365,39 @@ static struct sim *begin_labelled(void)
 static void node_that_is_removed_before_its_turn_has_missed_the_rollout(void **state)
 {
     (void)state;
-    for (int is_edited = 0; is_edited < 2; is_edited++) {
+    enum { BY_EDIT, BY_LABEL, BY_EXPULSION, WAY_COUNT };
+    for (int way = 0; way < WAY_COUNT; way++) {
         struct sim *sim = begin_labelled();
         struct sim_job job = sim_jobs_find(sim, "work")->job;
         job.not_node = "n3";
-        if (is_edited)
+        if (way == BY_EDIT)
             scenario_define(sim->nodes[0], &job);
-        else
+        else if (way == BY_LABEL)
             scenario_relabel(sim->nodes[0], sim->nodes[2], false, MISTYPED);
+        else
+            scenario_expel(sim->nodes[0], sim->nodes[1]); // n3 owns the job
+        for (size_t i = 0; way == BY_LABEL && i < 2; i++) // the new owner reads the claims from disk
+            sim_node_kill_network(sim->nodes[i]);
         sim_run(sim, MINUTES(3));
         assert_int_equal(sim->check->start_count, 2);
         assert_run(sim, LEDGER_MISSED, REASON_ROLLOUT_NODES_REMOVED);
         scenario_end(sim);
     }
+}
+
+static void run_that_waited_during_the_removal_needs_only_the_other_nodes(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_labelled();
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    scenario_run_now(sim->nodes[0], "work");
+    sim_run(sim, SECONDS(5));
+    job.not_node = "n3";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(sim->check->start_count, 4);
+    assert_run(sim, LEDGER_OK, REASON_TASKS_OK);
+    scenario_end(sim);
 }
 
 static void node_whose_label_is_corrected_in_time_keeps_its_turn(void **state)
@@ -410,6 +430,7 @@ int main(void)
         cmocka_unit_test(blackout_holds_back_the_task_of_a_returning_node),
         cmocka_unit_test(nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries),
         cmocka_unit_test(node_that_is_removed_before_its_turn_has_missed_the_rollout),
+        cmocka_unit_test(run_that_waited_during_the_removal_needs_only_the_other_nodes),
         cmocka_unit_test(node_whose_label_is_corrected_in_time_keeps_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
