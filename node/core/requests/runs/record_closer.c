@@ -400,8 +400,7 @@ static bool settle(struct ingest *ingest, struct answer *answer, const struct jo
     else if (is_ok_awaited && gaps.has_removed && !gaps.has_current &&
              outcomes_last_good_task_ms(job) <= MAX_OF(gaps.ended_ms, item->began_ms))
         give_up(ingest, inquiry, REASON_SUMMARY_NODE_REMOVED);
-    else if (is_ok_awaited && gaps.has_drained && outcome.status == LEDGER_SKIPPED &&
-             run_kind_of_key(&run->key) == RUN_CALENDAR) // any other task starts after the drain
+    else if (is_ok_awaited && gaps.has_drained && outcome.status == LEDGER_SKIPPED)
         give_up(ingest, inquiry, REASON_SUMMARY_NODE_DRAINED);
     write_summary(ingest, inquiry, run);
     return true;

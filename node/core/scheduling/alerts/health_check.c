@@ -119,6 +119,10 @@ static int64_t find_incident(const struct schedule *schedule, const struct job *
     if (transient_is_job(job->name) && outcomes_of(job)->incident_ms &&
         recovery_cancels_cause(schedule, job, stamp_of_wall_ms(outcomes_of(job)->incident_ms)))
         return 0;
+    // Without a job that waits, no summary of a success is written that could end the report.
+    if (outcomes_of(job)->incident_why == REASON_SUMMARY_NODE_DRAINED &&
+        !completions_is_awaited(schedule->sources, job->name, LEDGER_OK))
+        return 0;
     return incident_find_problem(schedule->self, job, ret);
 }
 

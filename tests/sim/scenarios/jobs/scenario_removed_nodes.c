@@ -265,6 +265,26 @@ static void drain_that_stops_a_scheduled_chain_is_reported(void **state)
     }
 }
 
+// The report ends with the held task's success, or when no job waits any more.
+static void drain_that_holds_a_triggered_chain_is_reported(void **state)
+{
+    (void)state;
+    for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
+        struct sim *sim = begin_stage(EVERYWHERE, false).sim;
+        drain_n3(sim, false);
+        emit(sim, "go", HOURS(1));
+        sim_run(sim, SECONDS(20));
+        assert_named(sim, true);
+        for (int i = 0; is_deleted && i < 2; i++)
+            scenario_delete(sim->nodes[0], i ? "ship" : "tidy");
+        sim_run(sim, SECONDS(5));
+        drain_n3(sim, true);
+        sim_run(sim, SECONDS(20));
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
 static void mistype_label(const struct stage *stage, uint64_t for_ms)
 {
     struct sim_node *const *nodes = stage->sim->nodes;
@@ -628,6 +648,7 @@ int main(void)
         cmocka_unit_test(later_due_times_succeed_without_the_node),
         cmocka_unit_test(due_times_after_leaving_succeed),
         cmocka_unit_test(drain_that_stops_a_scheduled_chain_is_reported),
+        cmocka_unit_test(drain_that_holds_a_triggered_chain_is_reported),
         cmocka_unit_test(queued_tasks_outlast_a_typo),
         cmocka_unit_test(missed_tasks_stay_missed_when_the_node_is_selected_again),
         cmocka_unit_test(cancellation_reaches_a_removed_node),
