@@ -94,14 +94,6 @@ void completions_note_rewired(struct trigger_sources *sources)
     outbox_write_meta(&sources->self->outbox, COMPLETIONS_REWIRED_META, bytes_of(value, sizeof value));
 }
 
-// Returns true if the row may be one of a flood, from a worker or a key with limits.
-static bool may_flood(const struct trigger_sources *sources, const struct event_row *row)
-{
-    const struct job *job = jobs_find_present(sources->jobs, row_job(row));
-    return !job || fleet_is_worker(sources->fleet, &row->signer) ||
-           share_key_is_restricted(&sources->self->authority, &job->spec.signer);
-}
-
 void completions_check_rewired(struct trigger_sources *sources, const struct event_row *row)
 {
     enum { EDIT_MS = 1000 }; // time for the other records of one `apply` to arrive
@@ -114,10 +106,9 @@ void completions_check_rewired(struct trigger_sources *sources, const struct eve
             sources->completions.rewired_ms + EDIT_MS ||
         ledger_root_is_zero(&root) || fleet_is_worker(sources->fleet, &self->id))
         return;
-    // One inquiry serves all chains of a root. With a job's name, it waits for the turn of that job or its
-    // key.
-    const struct ledger_occurrence subject =
-        inquiry_about_chain(may_flood(sources, row) ? row_job(row) : "", &root);
+    // The job's name gives the inquiry the turn of that job or its key, so a flood of runs delays no other
+    // chain.
+    const struct ledger_occurrence subject = inquiry_about_chain(row_job(row), &root);
     inquiry_open(self, INQUIRY_CUT_OFF, &subject, inquiry_stagger_ms(self, EDIT_MS) + EDIT_MS / 2,
                  sizeof(uint32_t));
 }

@@ -18,7 +18,7 @@
 
 enum { STAND_IN_MS = 4000 }; // time for the step's owner to write the record
 
-// The subject's job, if any, only decides its turn. Only the claims tell which chains it has begun, so all
+// The subject's job only decides its turn. Only the claims tell which chains it has begun, so all
 // jobs are searched.
 static enum inquiry_next_step ask(struct ingest *ingest, struct inquiry *inquiry, struct inquiry_query *query)
 {

@@ -75,40 +75,55 @@ static void rewire(struct sim *sim)
     scenario_delete(sim->nodes[0], "pong");
 }
 
-// A step is deleted while the one before it runs. Before that, the worker forges 0 or 1,000 old results.
-static void clean_up_after_an_edit_waits_for_no_worker(void **state)
+static void forge_old_results(struct sim_node *worker, const struct sim_node *peer)
+{
+    const int64_t now_ms = sim_node_wall_ms(worker);
+    for (int i = 1; i <= 1000; i++) {
+        struct ledger_result result = {.occurrence = sim_malicious_due(worker, "main/ping", now_ms - i),
+                                       .status = LEDGER_FAILED,
+                                       .ended_ms = now_ms};
+        result.occurrence.target = worker->identity->id;
+        sim_malicious_result(worker, peer, &result);
+        sim_run(worker->sim, 1);
+    }
+}
+
+// A step is deleted while the one before it runs. Many other runs from before an edit may be ending
+// meanwhile.
+static void clean_up_after_an_edit_waits_for_no_other_job(void **state)
 {
     (void)state;
     static const char *const SECOND[] = {"main/second"};
     static const struct definition_trigger AFTER_ANY = {
         .kind = DEFINITION_AFTER, .jobs = SECOND, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
-    for (int forged_count = 0; forged_count <= 1000; forged_count += 1000) {
+    enum { NO_FLOOD, BY_WORKER, ON_PEER, FLOOD_COUNT };
+    for (int flood = NO_FLOOD; flood < FLOOD_COUNT; flood++) {
         struct sim *sim = begin();
-        struct sim_node *peer = sim->nodes[0], *worker = sim->nodes[1];
+        struct sim_node *peer = sim->nodes[0];
         scenario_define(peer, &(struct sim_job){.name = "ping",
                                                 .every_ms = HOURS(24),
                                                 .spread = DEFINITION_SPREAD_ALL,
                                                 .workers = DEFINITION_WORKERS_YES});
+        scenario_define(peer, &(struct sim_job){.name = "hourly", .every_ms = HOURS(1)});
         scenario_define(peer,
                         &(struct sim_job){.name = "first", .every_ms = HOURS(24), .work = {"for=3000"}});
         scenario_define(peer, &(struct sim_job){.name = "second", .waits = &AFTER_FIRST});
         scenario_define(peer, &(struct sim_job){.name = "tidy", .waits = &AFTER_ANY});
         sim_run(sim, SECONDS(10));
+        const int64_t now_ms = sim_node_wall_ms(peer);
+        if (flood == ON_PEER)
+            (void)sim_client_put(sim, peer,
+                                 sim_job_backfill(sim, "hourly", now_ms - (int64_t)HOURS(900), now_ms));
         rewire(sim);
-        const int64_t now_ms = sim_node_wall_ms(worker);
-        for (int i = 1; i <= forged_count; i++) {
-            struct ledger_result result = {.occurrence = sim_malicious_due(worker, "main/ping", now_ms - i),
-                                           .status = LEDGER_FAILED,
-                                           .ended_ms = now_ms};
-            result.occurrence.target = worker->identity->id;
-            sim_malicious_result(worker, peer, &result);
-            sim_run(sim, 1);
-        }
+        if (flood == BY_WORKER)
+            forge_old_results(sim->nodes[1], peer);
+        sim_run(sim, SECONDS(10));
         scenario_run_now(peer, "first");
         sim_run(sim, SECONDS(1));
         scenario_delete(peer, "second");
         sim_run(sim, SECONDS(10));
         assert_int_equal(scenario_starts(sim, "tidy"), 1);
+        assert_true(flood != ON_PEER || scenario_starts(sim, "hourly") > 500);
         scenario_end(sim);
     }
 }
@@ -142,7 +157,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(serial_chain_does_not_ask_a_worker_without_a_step),
         cmocka_unit_test(failed_runs_of_the_worker_hold_up_no_other_summary),
-        cmocka_unit_test(clean_up_after_an_edit_waits_for_no_worker),
+        cmocka_unit_test(clean_up_after_an_edit_waits_for_no_other_job),
         cmocka_unit_test(serial_chain_waits_for_no_worker_whose_job_matches_its_filter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
