@@ -549,15 +549,6 @@ void api_sort_history(struct api *api, const struct answer *answer, struct histo
     tally_group(api->ingest, answer, history, NULL);
 }
 
-bool api_passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
-{
-    if (history_time_ms(due) > api->self->wall_ms)
-        return false;
-    if (answer->duplicates ? due->task_count || !history_duplicate_count(due) : due->is_task)
-        return false;
-    return api_run_is_selected(api, answer, due);
-}
-
 // Returns when the run's cause arose, as far as its rows say.
 static int64_t cause_ms_of(const struct history_item *run)
 {
@@ -566,6 +557,23 @@ static int64_t cause_ms_of(const struct history_item *run)
         if (row->root.time_ms && hash_equal(&row->root.cause, &row->key.cause))
             at_ms = MIN_OF(at_ms, row->root.time_ms);
     return at_ms;
+}
+
+// Returns true for the late tasks of a run from before the client's period, whose other tasks were not sent.
+static bool is_before_period(const struct answer *answer, const struct history_item *run)
+{
+    return run->is_derived && !run->is_task && !run->key.due_ms && !answer->search.filter.kind &&
+           cause_ms_of(run) < answer->since_ms &&
+           FIND_BY(run + 1, run->task_count, is_derived, &(bool){true});
+}
+
+bool api_passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
+{
+    if (history_time_ms(due) > api->self->wall_ms || is_before_period(answer, due))
+        return false;
+    if (answer->duplicates ? due->task_count || !history_duplicate_count(due) : due->is_task)
+        return false;
+    return api_run_is_selected(api, answer, due);
 }
 
 static bool is_unmarked(const void *context, const struct history_item *row)

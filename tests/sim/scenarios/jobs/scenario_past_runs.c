@@ -209,6 +209,9 @@ static void late_task_of_an_older_run_is_not_shown_as_the_newest_run(void **stat
         scenario_request(sim->nodes[0], &request, check_whole, &count);
         assert_true(count > 0);
     }
+    const struct control_request recent = {
+        .kind = CONTROL_RUNS, .job = WORK[0], .since_ms = sim_wall_ms(sim) - (int64_t)SECONDS(150)};
+    scenario_request(sim->nodes[0], &recent, check_whole, &(size_t){0});
     scenario_end(sim);
 }
 
