@@ -237,7 +237,8 @@ static void notice_ended_rollout(struct change *change)
     const char *job = change->names.list[0];
     const struct last_run last =
         last_run_fetch(&change->session.client, job, LEDGER_FAILED, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
-    if (last.count && !last.has_later && !reason_find(last.reason.packed, REASON_ROLLOUT_STOPPED))
+    if (last.count && !last.has_later && !reason_find(last.reason.packed, REASON_ROLLOUT_STOPPED) &&
+        !reason_find(last.reason.packed, REASON_ROLLOUT_AWAITS_NODES))
         print_notice(
             "the last rollout of %s has ended, so none is resumed; `katydid retry %s` repeats the tasks "
             "that did not succeed",
