@@ -8,6 +8,8 @@ import threading
 import control
 import fleet
 import fleet_case
+import needs
+import test_history_forgery as forgery
 
 MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
 PARAMETERS, ENVELOPE_HEAD_SIZE = 1270, 86
@@ -24,6 +26,8 @@ def relay(source, target, old=b"", new=b""):
 
 
 class Retry(fleet_case.FleetCase):
+    sign, put, request = forgery.Forgery.sign, forgery.Forgery.put, forgery.Forgery.request
+
     def setUp(self):
         self.node = self.fleet.first_node()
 
@@ -198,6 +202,19 @@ class Retry(fleet_case.FleetCase):
         node.run(*key, "run", "job", "--param", "TAG=x", "--wait", status=fleet.FAILED)
         self.assertIn("lift that limit", node.run("retry", "job", status=fleet.FAILED).stderr)
         node.run(*key, "retry", "job")
+
+    def test_cause_that_another_key_has_named_is_shown_and_stays_on_its_nodes(self):
+        needs.module("nacl").check()
+        node, self.stamp = self.node, 0
+        node.run("label", "one", "site=lab")
+        for job, scope in ("wide", ()), ("narrow", ("--label", "site=lab")):
+            node.add(job, "--event", "deploy-*", "--", "false")
+            self.key_file = node.operator(job, "--namespace", "main", "--action", "trigger", *scope)
+            self.request(job.encode(), {11: node.status()["authority_number"], ROOT_TIME: 1000, 211: os.urandom(32),
+                                        212: b"KATYDID_EVENT=main/deploy-other"})
+            fleet.wait_until(lambda: node.ended(job, "failed"), 20, "the job has failed")
+        self.assertIn("KATYDID_EVENT=main/deploy-other", node.run("retry", "wide").stdout)
+        self.assertIn("lift that limit", node.run("retry", "narrow", status=fleet.FAILED).stderr)
 
     def test_parameters_of_a_later_step_are_those_of_its_chain_run(self):
         node, records = self.node, []

@@ -213,8 +213,11 @@ static int find_run(struct repeat *repeat, const char *typed, const char *only)
     struct run_ref ref;
     RETURN_IF_ERROR(run_ref_resolve(client, typed, &ref));
     load_run(repeat, &ref, NULL);
-    if (only && !ref.run[0] && is_of_other_node(repeat, only))
+    if (only && !ref.run[0] && is_of_other_node(repeat, only)) {
         load_run(repeat, &ref, only);
+        if (!repeat->runs.count) // the last run explains the refusal better
+            load_run(repeat, &ref, NULL);
+    }
     if (!client_has_answer(client))
         return client_end(client);
     if (repeat->runs.count > 1)
@@ -370,7 +373,7 @@ static void print_request(const struct repeat *repeat)
                        request->payload_bytes ? buffer_view(&repeat->payload_data) : request->data,
                        LIMIT_EVENT_DATA_SIZE_MAX);
     for (size_t i = 0; i < request->context_count; i++)
-        if (text_starts_with(request->context[i], "KATYDID_MEMBER"))
+        if (repeat->has_others_context || text_starts_with(request->context[i], "KATYDID_MEMBER"))
             print_line("  variable  %s", request->context[i]);
     for (size_t i = 0; i < request->argument_count; i++)
         print_line("  argument  %s", request->arguments[i]);

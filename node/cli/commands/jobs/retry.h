@@ -28,6 +28,7 @@ struct repeat {
     struct bytes cause_parameters;     // the set in the verified request or event of that run
     struct node_id cause_signer;
     uint64_t event_stamp;           // of the verified event of that run, or 0
+    bool has_others_context;        // another key's retry has named the time or event that is passed on
     struct run_request old;         // the request of that run, or zero
     struct node_id *targets, *done; // owned
     size_t target_count, target_capacity, done_count, done_capacity;

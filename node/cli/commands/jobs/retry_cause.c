@@ -17,6 +17,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
+#include "proto/base/text.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
@@ -186,6 +187,15 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
     return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
 }
 
+// Returns true if a retry passes on more of its cause than the time, such as the name of an event.
+static bool names_cause(const struct run_request *retry)
+{
+    for (size_t i = 0; i < retry->context_count; i++)
+        if (!text_starts_with(retry->context[i], "KATYDID_DUE="))
+            return true;
+    return false;
+}
+
 static int copy_request(struct repeat *repeat, struct bytes record)
 {
     struct run_request *request = &repeat->request;
@@ -206,15 +216,16 @@ static int copy_request(struct repeat *repeat, struct bytes record)
             "that run of %s had its own arguments or variables for user %s, but the job now runs as "
             "another user; use `katydid run %s`",
             repeat->job, old.user, repeat->job);
-    const bool has_others_values =
-        old.parameters.size && !node_id_equal(&signed_.signer_id, &repeat->session.signer.operator_->id);
-    const bool has_input =
-        old.user[0] || old.data.size || has_others_values || run_request_names_content(&old);
+    const bool is_of_other_key = !node_id_equal(&signed_.signer_id, &repeat->session.signer.operator_->id),
+               has_others_values = old.parameters.size && is_of_other_key;
+    const bool has_input = old.user[0] || old.data.size || has_others_values ||
+                           run_request_names_content(&old) || (is_of_other_key && names_cause(&old));
     if (has_input && !reaches_all_nodes(&repeat->session, record))
         return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
                              "to some nodes, and a retry would lift that limit; use `katydid run %s`",
                              repeat->job, repeat->job);
     repeat->old = old;
+    repeat->has_others_context = is_of_other_key && old.context_count;
     RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
     repeat->cause_parameters = old.parameters;
     repeat->cause_signer = signed_.signer_id;
