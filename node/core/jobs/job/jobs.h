@@ -99,6 +99,7 @@ struct job_suspension {        // state of a suspended job (scheduler/suspension
     int64_t since_ms; // wall time at which this node noticed the suspension
     int64_t until_ms; // wall time at which its pauses expire, or INT64_MAX
     int64_t write_ms; // wall time at which the next skip record is written
+    bool is_awaited;  // instead, each due time gets a skip record of its own at once
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX]; // by trigger
 };
 

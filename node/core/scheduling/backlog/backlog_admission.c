@@ -25,6 +25,7 @@
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
+#include "proto/record/transient_job.h"
 
 #include <assert.h>
 
@@ -624,8 +625,7 @@ void backlog_end_triggers(struct schedule *schedule, struct job *job, uint32_t r
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
     dropped_end_schedule(schedule, job);
     // Nothing signs the outcome of a run on every node once its job is deleted, or runs on one node.
-    const bool loses_summary =
-        job->spec.is_per_node && !may_continue && completions_has_next_step(schedule->sources, job->name);
+    const bool loses_summary = job->spec.is_per_node && !may_continue && !transient_is_job(job->name);
     if ((job->spec.has_dependencies || loses_summary) && schedule->self->is_ready)
         completions_note_rewired(schedule->sources);
     for (uint16_t i = 0; i < job->trigger_count; i++)

@@ -135,15 +135,6 @@ bool suspension_may_settle(const struct schedule *schedule, const struct job *jo
            (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
 }
 
-// Returns true if each due time needs its skip record at once, because the other nodes of a drained one go on
-// and the next step of their run waits for it. An attached worker may not know who waits.
-static bool is_awaited(const struct schedule *schedule, const struct job *job)
-{
-    return reason_code(job->suspension->reason) == REASON_DRAINED &&
-           (fleet_is_attached(schedule->fleet, &schedule->self->id) ||
-            completions_has_next_step(schedule->sources, job->name));
-}
-
 static void settle(struct schedule *schedule, struct job *job, struct trigger_state *state, int64_t until_ms)
 {
     const struct ledger_skip skip = {.status = job->suspension->status, .reason = job->suspension->reason};
@@ -164,7 +155,7 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
     if (!range->count || first_ms < range->first_ms || // the clock may have been set back
-        is_awaited(schedule, job))
+        job->suspension->is_awaited)
         *range = (struct skip_range){.first_ms = first_ms};
     range->count =
         due_count_between(state->compiled, range->first_ms - 1, until_ms, UINT32_MAX, &range->last_ms);
@@ -300,6 +291,17 @@ int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)
     return wall_ms + MIN_OF((SUSPENSION_GROWTH - 1) * length_ms, (int64_t)SUSPENSION_LONGEST_MS);
 }
 
+// Returns true if each due time needs its skip record at once, because the other nodes of a drained one go on
+// and the next step of their run waits for it. An attached worker may not know who waits.
+static bool is_awaited(const struct schedule *schedule, const struct job *job)
+{
+    if (reason_code(job->suspension->reason) != REASON_DRAINED)
+        return false;
+    completions_refresh(schedule->sources);
+    return fleet_is_attached(schedule->fleet, &schedule->self->id) ||
+           completions_has_next_step(schedule->sources, job->name);
+}
+
 uint64_t suspension_maintain(struct schedule *schedule, struct job *job)
 {
     const int64_t wall_ms = schedule->self->wall_ms;
@@ -312,10 +314,11 @@ uint64_t suspension_maintain(struct schedule *schedule, struct job *job)
         return next_ms;
     if (job->ownership.role == OWNER_STATE_OWNER)
         close_pending(schedule, job);
+    OWN(job, suspension)->is_awaited = is_awaited(schedule, job);
     if (wall_ms >= job->suspension->write_ms) {
         OWN(job, suspension)->write_ms = suspension_next_write_ms(job->suspension->since_ms, wall_ms);
         suspension_flush(schedule, job);
-    } else if (is_awaited(schedule, job)) {
+    } else if (job->suspension->is_awaited) {
         suspension_flush(schedule, job);
     }
     return MIN_OF(next_ms, schedule->self->now_ms + (uint64_t)(job->suspension->write_ms - wall_ms));

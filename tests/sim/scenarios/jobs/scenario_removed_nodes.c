@@ -78,7 +78,7 @@ static void offline_node_is_not_awaited(void **state)
         emit(stage.sim, "go", HOURS(5));
         sim_run(stage.sim, MINUTES(12));
         assert_int_equal(scenario_starts(stage.sim, "tidy"), 0);
-        remove_n3(&stage, i / 2);
+        remove_n3(&stage, (enum way)(i / 2));
         assert_one_run(stage.sim, LEDGER_MISSED, 3);
         assert_stopped(stage.sim, 1, 0);
         assert_next_run_clears(stage.sim);
@@ -151,7 +151,7 @@ static void online_node_closes_its_queued_task(void **state)
         struct stage stage = begin_stage(job, i % 2);
         emit(stage.sim, "go", HOURS(5));
         emit(stage.sim, "go", HOURS(5));
-        remove_n3(&stage, i / 2);
+        remove_n3(&stage, (enum way)(i / 2));
         assert_int_equal(scenario_starts(stage.sim, "work"), 5);
         assert_int_equal(ask(stage.sim->nodes[0], CONTROL_RUNS).status, LEDGER_MISSED);
         assert_stopped(stage.sim, 2, 1);
