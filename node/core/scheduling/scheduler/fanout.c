@@ -580,8 +580,10 @@ static void choose_version(struct fanout *fanout)
 static struct spread parts_of(const struct fanout *fanout, const struct definition *current)
 {
     const struct attempts_row *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);
-    const uint32_t count = task ? spread_task_of(&task->key.target).count : 0;
-    if (fanout->version && fanout->version->fanout.kind != SPREAD_ROLLING)
+    const bool is_rolling = fanout->version && fanout->version->fanout.kind == SPREAD_ROLLING;
+    // A rolling run has no numbered tasks, unless a node has forged one.
+    const uint32_t count = task && !is_rolling ? spread_task_of(&task->key.target).count : 0;
+    if (fanout->version && !is_rolling)
         return fanout->has_items ? (struct spread){.kind = SPREAD_SHARDS, .count = count}
                                  : fanout->version->fanout;
     return !count && current->fanout.kind == SPREAD_ROLLING ? current->fanout

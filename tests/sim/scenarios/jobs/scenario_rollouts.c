@@ -2,6 +2,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "proto/reason/reason.h"
+#include "tests/sim/world/sim_malicious.h"
 
 static const struct spread CAREFUL = {.kind = SPREAD_ROLLING, .canary_count = 1, .wait_ms = 60000};
 static const struct definition_trigger ON_DEPLOY = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
@@ -400,6 +401,24 @@ static void run_that_waited_during_the_removal_needs_only_the_other_nodes(void *
     scenario_end(sim);
 }
 
+// The forger can stop the rollout, but cannot have the owner sign hundreds of claims.
+static void forged_numbered_task_turns_no_rollout_into_shards(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_labelled();
+    struct ledger_result result = {
+        .occurrence = sim_malicious_due(sim->nodes[0], "main/work", scenario_time("2026-09-22 10:01:00")),
+        .status = LEDGER_OK};
+    result.occurrence.target = spread_target((struct spread_task){1, 200});
+    sim_malicious_result(sim->nodes[0], sim->nodes[2], &result);
+    sim_run(sim, MINUTES(3));
+    struct sim_answer *answer = sim_client_request(
+        sim, sim->nodes[2], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/work"});
+    assert_in_range(answer->count, 2, 6); // rows of the run and its tasks, and the end
+    sim_answer_free(answer);
+    scenario_end(sim);
+}
+
 static void node_whose_label_is_corrected_in_time_keeps_its_turn(void **state)
 {
     (void)state;
@@ -431,6 +450,7 @@ int main(void)
         cmocka_unit_test(nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries),
         cmocka_unit_test(node_that_is_removed_before_its_turn_has_missed_the_rollout),
         cmocka_unit_test(run_that_waited_during_the_removal_needs_only_the_other_nodes),
+        cmocka_unit_test(forged_numbered_task_turns_no_rollout_into_shards),
         cmocka_unit_test(node_whose_label_is_corrected_in_time_keeps_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

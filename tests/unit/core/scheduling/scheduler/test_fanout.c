@@ -133,7 +133,8 @@ static void rollout_reaches_each_of_thousands_of_nodes_once(void **state)
         add_node(i);
     struct job *job = begin((struct spread){
         .kind = SPREAD_ROLLING, .canary_count = 1, .batch_percent = percent ? (unsigned)atoi(percent) : 10});
-    end_task(job, 0, LEDGER_OK); // the canary is this node
+    assert_int_equal(core->ledger.writer.claims[0].node_count, count);
+    end_task(job, 1, LEDGER_OK); // the canary is this node
     for (size_t i = 0; i < count - 1; i++) {
         if (i == core->schedule.remote.count)
             answer_roll_call(job);
