@@ -191,8 +191,6 @@ static bool enter(struct safe_path *path, int parent, const char *name)
 
 static bool make_folder(struct safe_path *path, bool is_private)
 {
-    if (strcmp(path->name, ".") == 0)
-        return true;
     path->is_new = !file_exists(path->folder, path->name);
     if (!path->is_new)
         return true;
@@ -293,9 +291,9 @@ static bool walk(struct safe_path *path, const char *text, bool is_link)
         if (snprintf(path->name, sizeof path->name, "%.*s", (int)size, text) > NAME_MAX)
             return fail(path, ENAMETOOLONG);
         text += size;
-        // Callers take a path that does not exist yet for a new folder.
-        if (creates && path->is_new && strcmp(path->name, "..") == 0)
-            return refuse(path, "this follows a folder that did not exist; name the folder directly");
+        // Callers take a path that does not exist yet for a new folder. Such a path ends with a slash.
+        if (creates && strstr(text, "/../") && !file_exists(path->folder, path->name))
+            return refuse(path, "`..` follows this folder, which does not exist; name the folder directly");
         if (creates && !make_folder(path, is_private))
             return false;
         if (!step(path, *text || is_link || path->use != SAFE_PATH_INSPECT))

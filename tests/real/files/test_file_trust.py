@@ -44,7 +44,8 @@ class FileTrust(fleet_case.FleetCase):
         self.sh(f"katydid add j $U --operator {self.a.operator('bob')} --directory $PWD/src --collect d -- true; katydid run j --wait")
         self.assertIn("name a new folder", self.sh("katydid fetch j .", 1))
         for path in "missing/..", "absent/./..":
-            self.assertIn("did not exist", self.sh(f"katydid fetch j {path}", 1))
+            self.assertIn("does not exist", self.sh(f"katydid fetch j {path}", 1))
+        self.sh("test ! -e missing")  # or the next task of a run would get through
         self.sh("test ! -e d; katydid fetch j new; katydid fetch j new; katydid fetch j . --expect d")
 
     def test_a_refused_link_does_not_make_its_target_a_folder_of_fetch(self):
