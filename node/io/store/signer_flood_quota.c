@@ -54,7 +54,7 @@ bool quota_consume(struct quota *quota, const struct node_id *signer, const stru
             quota->entries[i].count /= 2;
     }
     const struct node_id *target = &series->first.target;
-    const uint64_t count_max = run_target_of(target) == RUN_ONE_NODE && !node_id_equal(target, signer)
+    const uint64_t count_max = run_target_of(target) != RUN_ANY_NODE && !node_id_equal(target, signer)
                                    ? QUOTA_TASK_COUNT_MAX
                                    : QUOTA_COUNT_MAX;
     struct quota_entry *entry = find_entry(quota, key_of(signer, series, count_max));

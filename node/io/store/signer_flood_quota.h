@@ -16,7 +16,7 @@ struct series;
 
 enum {
     QUOTA_COUNT_MAX = 1024,           // items per signer, job and minute
-    QUOTA_TASK_COUNT_MAX = 64 * 1024, // further ones for the tasks of other nodes, as in a rollout
+    QUOTA_TASK_COUNT_MAX = 64 * 1024, // further ones for numbered tasks, and those of other nodes
     QUOTA_SPAN_MS = 60 * 1000,
     QUOTA_ENTRY_COUNT = BOUND(1024, 16),
     QUOTA_WAY_COUNT = 8, // table entries per hash bucket

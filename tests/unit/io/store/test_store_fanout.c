@@ -356,6 +356,18 @@ static void an_owner_may_sign_a_record_for_each_node(void **state)
     }
 }
 
+// Or a replica would keep the claims of a large run with `each`, and drop their results.
+static void one_node_may_run_all_items(void **state)
+{
+    (void)state;
+    CLEANUP(quota_deinit) struct quota quota = {0};
+    struct series task = {support_due("p", SUPPORT_WALL_MS), SUPPORT_WALL_MS};
+    for (uint16_t i = 1; i <= LIMIT_ITEM_COUNT_MAX; i++) {
+        task.first.target = spread_target((struct spread_task){i, LIMIT_ITEM_COUNT_MAX});
+        assert_true(quota_consume(&quota, &(struct node_id){{2}}, &task));
+    }
+}
+
 static void a_page_holds_a_whole_run_of_any_size(void **state)
 {
     (void)state;
@@ -389,6 +401,7 @@ int main(void)
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
                                         support_store_tear_down),
+        cmocka_unit_test(one_node_may_run_all_items),
         cmocka_unit_test_setup_teardown(a_page_holds_a_whole_run_of_any_size, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(an_owner_may_sign_a_record_for_each_node, support_store_set_up,
