@@ -277,6 +277,9 @@ void lost_add_row(struct jobs *jobs, const struct event_row *row)
         if (request.is_settled && job->spec.has_event_trigger &&
             !hash_equal(&request.cause, &row_occurrence(row)->cause))
             (void)add(jobs, job, request);
+        // That run may be one in which no node had a task; see settle().
+        if (request.is_settled && job->spec.is_per_node && row_round(row)->number)
+            (void)add(jobs, job, (struct request){request.cause, .at_ms = request.at_ms, .is_settled = true});
         return;
     case RUN_CALENDAR: // the form of a record that only counts events (triggers/dropped_causes.h)
         if (reason_code(reason_of(row)) == REASON_RATE_EXPIRED && is_drop(jobs, job, row) &&
