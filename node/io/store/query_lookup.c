@@ -204,8 +204,8 @@ static int answer_open(struct result_set *set, const struct effect_query *query)
     " UNION SELECT r.ledger, r.position, iif(r." SCHEMA_IS_RESULT                                            \
     ", 0, 2) FROM found i CROSS JOIN item r INDEXED BY " index " ON r." SCHEMA_IS_NO_CLAIM " AND "
 #define NEAR_CLAIM " AND " SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
-#define PLAIN_ENDS ENDS_IN("item_job") "i.target < " SERIES_FIRST_NODE NEAR_CLAIM
-#define TASK_ENDS  ENDS_IN("item_task") "+r.target >= " SERIES_FIRST_NODE NEAR_CLAIM
+#define PLAIN_ENDS ENDS_IN("item_job") "i.target < " SERIES_FIRST_TASK NEAR_CLAIM
+#define TASK_ENDS  ENDS_IN("item_task") "+r.target >= " SERIES_FIRST_TASK NEAR_CLAIM
 #define LONG_ENDS  ENDS_IN("item_long") LONG_SKIP_OF_CLAIM
     static const char sql[] =
         "WITH found AS MATERIALIZED (SELECT * FROM item i INDEXED BY item_job WHERE job = ?1 AND last >= ?2 "

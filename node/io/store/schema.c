@@ -225,6 +225,8 @@ static const char *const STEPS[] = {
     // See bulk_output.h.
     ("CREATE TRIGGER output_gone AFTER DELETE ON ledger WHEN old.kind = 69 BEGIN"
      " DELETE FROM chunk WHERE copy = -old.row; END;"),
+    // A run with `each` has thousands of numbered tasks too.
+    "DROP INDEX item_task; CREATE INDEX item_task ON item (job, target, last) WHERE +target >= x'00';",
 };
 
 size_t schema_version(void)

@@ -47,14 +47,14 @@ struct series {
        ".last"
 
 // Selects `columns` of the items, called `as`, that meet `condition`. That must name the job, and require the
-// target `target`. Tasks that are bound to a node have an index of their own, which other items do not pay
-// for; only one of the two halves is executed. The unary plus keeps SQLite from searching by that range of
-// targets.
-#define SERIES_FIRST_NODE "x'0000000000000001'"
+// target `target`. Tasks, numbered or bound to a node, have an index of their own, which other items do not
+// pay for; only one of the two halves is executed. The unary plus keeps SQLite from searching by that range
+// of targets.
+#define SERIES_FIRST_TASK "x'00'"
 #define SERIES_SELECT(columns, as, target, condition)                                                        \
-    "SELECT " columns " FROM item " #as " INDEXED BY item_job WHERE " target " < " SERIES_FIRST_NODE         \
+    "SELECT " columns " FROM item " #as " INDEXED BY item_job WHERE " target " < " SERIES_FIRST_TASK         \
     " AND " condition " UNION ALL SELECT " columns " FROM item " #as " INDEXED BY item_task WHERE +" #as     \
-    ".target >= " SERIES_FIRST_NODE " AND " condition " "
+    ".target >= " SERIES_FIRST_TASK " AND " condition " "
 // Likewise for the items that overlap the outer row `i`, except for long ones that end much later.
 #define SERIES_MEETING(columns, as, condition)                                                               \
     SERIES_SELECT(columns, as, "i.target", SERIES_SAME(as, i) " AND " SERIES_MEETS(as, i) " AND " condition)

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/io/store/prune_storage.h"
+#include "node/io/store/query_lookup.h"
 #include "proto/record/spread_settings.h"
 #include "tests/unit/support/store/support_store.h"
 
@@ -302,12 +303,28 @@ static void open_blocks_do_not_evict_a_small_namespace(void **state)
     assert_true(fixture->space.stuck_bytes > 0);
 }
 
+static int64_t count_steps(const struct database *database)
+{
+    int64_t step_count = 0;
+    for (sqlite3_stmt *used = NULL; (used = sqlite3_next_stmt(database->connection, used));)
+        step_count += sqlite3_stmt_status(used, SQLITE_STMTSTATUS_VM_STEP, false);
+    return step_count;
+}
+
+static bool count_row(void *count, const struct event_row *row, struct decoded_record *record)
+{
+    (void)row;
+    (void)record;
+    ++*(size_t *)count;
+    return true;
+}
+
 // Returns how many steps SQLite makes to prune a quarter of the closed store.
 static int64_t count_steps_of_pruning(void)
 {
     CLEANUP(database_deinit) struct database database = {0};
     struct prune_progress progress = {0};
-    int64_t page_count = 0, step_count = 0;
+    int64_t page_count = 0;
     uint64_t dropped = 0;
     assert_int_equal(database_open(&database, fixture->path, &fixture->options), 0);
     assert_int_equal(database_number(&database, "PRAGMA page_count", NULL, &page_count), 0);
@@ -317,9 +334,7 @@ static int64_t count_steps_of_pruning(void)
             prune_sweep(&database, &progress, (uint64_t)page_count * DATABASE_PAGE_SIZE, &dropped), 0);
     while (progress.is_unfinished);
     assert_true(dropped > 500);
-    for (sqlite3_stmt *used = NULL; (used = sqlite3_next_stmt(database.connection, used));)
-        step_count += sqlite3_stmt_status(used, SQLITE_STMTSTATUS_VM_STEP, false);
-    return step_count;
+    return count_steps(&database);
 }
 
 static void small_batches_are_not_pruned_one_scan_each(void **state)
@@ -363,6 +378,34 @@ static void large_batches_are_surveyed_in_linear_time(void **state)
     assert_in_range(step_count, 1, 10 * 1000 * 1000);
 }
 
+// The search must not compare each open claim with all other tasks of its run.
+static void open_items_are_found_in_linear_time(void **state)
+{
+    (void)state;
+    enum { COUNT = 2000 };
+    struct ledger_occurrence item = support_due("p", SUPPORT_WALL_MS);
+    for (uint16_t task = 1; task <= COUNT; task++) {
+        item.target = spread_target((struct spread_task){task, COUNT});
+        struct ledger_claim claim = support_claim(&item);
+        claim.run = support_run(&item, task); // which ignores the target
+        support_store_claim(fixture, &claim);
+    }
+    support_store_settle(fixture);
+    support_store_close(fixture);
+    struct database database = {0};
+    size_t count = 0;
+    bool has_more = false;
+    const struct effect_query query = {.kind = EFFECT_QUERY_OPEN, .job = "main/p"};
+    assert_int_equal(database_open(&database, fixture->path, &fixture->options), 0);
+    assert_int_equal(lookup_query(&database, &query, &(struct result_set_sink){count_row, &count}, &has_more),
+                     0);
+    const int64_t step_count = count_steps(&database);
+    database_deinit(&database);
+    support_store_open(fixture);
+    assert_int_equal(count, COUNT);
+    assert_in_range(step_count, 1, 2000 * COUNT);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -378,6 +421,7 @@ int main(void)
         TEST(open_blocks_do_not_evict_a_small_namespace),
         TEST(runs_that_must_stay_do_not_shield_the_others_of_their_namespace),
         TEST(small_batches_are_not_pruned_one_scan_each),
+        TEST(open_items_are_found_in_linear_time),
         TEST(large_batches_are_surveyed_in_linear_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
