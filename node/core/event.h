@@ -92,6 +92,12 @@ enum event_storage { EVENT_STORAGE_OK, EVENT_STORAGE_FULL, EVENT_STORAGE_FAILED 
 
 enum { EVENT_FULL_KEY_COUNT_MAX = 8 }; // their entries alone would be twice the size limit
 
+struct event_flood { // the latest record that was not stored because of its signer's quota
+    int64_t wall_ms; // or 0; it advances in steps of a minute
+    struct node_id signer;
+    char job[NAME_JOB_SIZE];
+};
+
 struct event_store_space {
     uint64_t size_max_bytes; // size limit of the database
     uint64_t needed_bytes;   // free space at which a full disk counts as usable again
@@ -104,7 +110,8 @@ struct event_store_space {
     char lost_jobs[160];     // the names that are known, as text for people
     bool is_unprotected;     // checksums or the mirror are missing for lack of space
     bool has_audit_gaps;     // the audit log has dropped entries for lack of space
-    struct event_full_key {  // has used up its share of the audit log
+    struct event_flood flood;
+    struct event_full_key { // has used up its share of the audit log
         struct node_id key;
         bool is_of_events;                 // those have a share of their own
         uint8_t urgency_min;               // the lowest enum audit_urgency that still has space

@@ -226,6 +226,9 @@
     ROW(SHARE_USED_UP, OTHER, "{kind} {owner} has used up its share of {table}|; {remedy}") \
     ROW(LOG_BACKLOG_FULL, OTHER, "runs of this key's jobs are being dropped, and may get no record") \
     ROW(FINDING_OLD_PEER, OTHER, "peer {node} has version 1.0, so it cannot give work to newer workers or hide other jobs from them; upgrade it") \
+    ROW(FINDING_FLOOD, OTHER, \
+        "node {node} signed more records about {job:job} in a minute than this node stores, so its history here " \
+        "is incomplete; give the job a --rate, or run `katydid expel {node}` if the node may be compromised") \
     ROW(FINDING_WORKER_THROTTLED, OTHER, \
         "worker {node} sends history faster than a worker may, so it arrives late; reduce the output of its " \
         "jobs, or run `katydid expel {node}` if the device may be compromised") \

@@ -47,7 +47,7 @@ static int measure(struct database *database, struct share share, int64_t *ret_b
 static int note_gap(struct database *database, struct share share, int64_t arrived_ms)
 {
     const struct audit_key last = audit_key_at(stamp_of_wall_ms(arrived_ms + 1) - 1);
-    database->is_audit_report_due = true;
+    database->is_report_due = true;
     return database_run(database,
                         "INSERT INTO audit_gap VALUES (?1, ?2) ON CONFLICT (share) DO UPDATE SET key = "
                         "max(key, excluded.key)",
@@ -79,7 +79,7 @@ int audit_table_report(struct database *database, struct event_store_space *spac
     if (!outcome)
         outcome = database_number(database, "SELECT 1 FROM audit_gap LIMIT 1", NULL, &has_gaps);
     space->has_audit_gaps = has_gaps;
-    database->is_audit_report_due = false;
+    database->is_report_due = false;
     return outcome;
 }
 
@@ -96,7 +96,7 @@ static int insert(struct database *database, const struct audit_entry *entry, in
         return outcome;
     if (is_bounded && database->audit_bytes && (uint64_t)size_bytes >= CEILING_PARTS * database->audit_bytes)
         return note_gap(database, share, arrived_ms);
-    database->is_audit_report_due |=
+    database->is_report_due |=
         (uint64_t)size_bytes + LIMIT_RECORD_SIZE_MAX >= WARNING_PARTS * database->audit_bytes;
     return database_run(database, "INSERT OR IGNORE INTO audit VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6)",
                         SQL_VALUES(SQL_ID(entry->key), SQL_TEXT(entry->subject), SQL_SHARE(share),
@@ -289,7 +289,7 @@ static int expire(struct database *database, int64_t before_ms)
                                           SQL_NUMBER(ENVELOPE_DEFINITION), SQL_NUMBER(ENVELOPE_NODE)));
     if (!outcome)
         outcome = expire_events(database, before_ms + AUDIT_KEEP_MS - AUDIT_KEEP_EVENTS_MS);
-    database->is_audit_report_due = true;
+    database->is_report_due = true;
     return outcome ? outcome
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
 }
@@ -308,7 +308,7 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
     case EFFECT_WRITE_META:
         if (strcmp(write->key, AUDIT_META) != 0)
             return 0;
-        database->is_audit_report_due = true;
+        database->is_report_due = true;
         return write->value.size ? begin(database) : erase(database);
     default:
         return 0;

@@ -203,6 +203,7 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
 {
     struct event_store_space space = {.size_max_bytes = size_max_bytes,
                                       .stuck_bytes = commit->sweep.stuck_bytes,
+                                      .flood = commit->database->flood,
                                       .needed_bytes =
                                           reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
     int outcome;
@@ -224,6 +225,7 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
     space.is_unprotected = commit->mirror.is_stale || !database_has_checksums(commit->database);
     if (space.is_unprotected != commit->space.is_unprotected ||
         space.has_audit_gaps != commit->space.has_audit_gaps ||
+        space.flood.wall_ms != commit->space.flood.wall_ms ||
         memcmp(space.full_keys, commit->space.full_keys, sizeof space.full_keys) != 0 ||
         space.size_max_bytes != commit->space.size_max_bytes ||
         space.stuck_bytes != commit->space.stuck_bytes || space.dropped_count != commit->space.dropped_count)
@@ -281,7 +283,7 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     if (outcome)
         return outcome;
     count_writes(commit, writes);
-    if (commit->database->is_audit_report_due) // before the client can send more
+    if (commit->database->is_report_due) // before the client can send more
         outcome = report_space(commit, commit->space.size_max_bytes);
     acknowledge(commit, writes);
     request_drop_all(writes);

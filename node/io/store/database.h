@@ -29,6 +29,7 @@ struct database {
     int prepare_error; // error of the last failed prepare
     struct digests digests;
     struct quota quota;
+    struct event_flood flood;
     struct pack_files *packs;  // borrowed; may be NULL (chunk_table.h)
     bool is_movable;           // output stays out of the packs, because the file will be moved alone
     struct database_files {    // see content_table.h
@@ -38,7 +39,7 @@ struct database {
         bool has_deferred;     // a reservation waits for that
     } files;
     uint64_t audit_bytes;      // one part of a key's share (audit_table.h); 0 for no limit
-    bool is_audit_report_due;  // the result of audit_table_report() may have changed
+    bool is_report_due;        // `flood`, or the result of audit_table_report(), may have changed
     bool is_audit_behind;      // audit_table_copy() has work
     int64_t wall_ms;           // when the present write arrived, or 0 if unknown
     void (*on_progress)(void); // see store_options; may be NULL

@@ -298,17 +298,22 @@ static bool has_items(const struct decoded_record *record)
     return record->envelope.kind != ENVELOPE_CURSOR && record->envelope.kind != ENVELOPE_SEGMENT;
 }
 
-// Returns true if at least one item is within its signer's quota. An item without a due time counts by the
-// time it was written.
+// Returns true if at least one item is within its signer's quota, and otherwise notes the flood. An item
+// without a due time counts by the time it was written.
 static bool within_quota(struct database *database, const struct decoded_record *record)
 {
     bool within_quota = !has_items(record);
+    struct item item = {0};
     for (size_t i = 0; !within_quota && i < record->items.count; i++) {
-        struct item item;
         item_of(record, i, &item);
         if (!item.series.last_ms)
             item.series.first.due_ms = item.series.last_ms = item.at_ms;
         within_quota = quota_consume(&database->quota, &record->envelope.signer, &item.series);
+    }
+    if (!within_quota && llabs(database->wall_ms - database->flood.wall_ms) >= QUOTA_SPAN_MS) {
+        database->flood = (struct event_flood){database->wall_ms, record->envelope.signer, ""};
+        memcpy(database->flood.job, item.series.first.job, NAME_JOB_SIZE);
+        database->is_report_due = true;
     }
     return within_quota;
 }

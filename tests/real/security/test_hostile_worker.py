@@ -8,6 +8,7 @@ import fleet
 import fleet_case
 import needs
 import network
+import suite
 
 
 @needs.attacker
@@ -61,6 +62,22 @@ class HostileWorker(fleet_case.FleetCase):
         self.assertNotEqual(self.attack("snoop", self.spare.directory, self.target, "main/tick").strip(), "0")
         self.forge_success(self.spare, "build")
         fleet.wait_until(lambda: self.ended("deploy"), 30, "deploy follows a peer's result")
+
+    @suite.slow
+    def test_status_names_a_node_whose_records_exceed_its_quota(self):
+        self.prod.add("build", "--at", "in 9h", "--shell", "true")
+        self.spare.stop()
+        minute_ms = (int(time.time()) // 60 - 1) * 60000
+        paths = [self.fleet.path(f"record{i}") for i in range(1040)]
+        for i, path in enumerate(paths):
+            self.attack("sign-run", path, self.spare.directory, "ok", "main/build", str(minute_ms + i))
+        is_named = lambda: "finding_flood" in self.prod.run("status", "--json", status=None).stdout
+        for i in range(0, len(paths), 8):
+            self.assertFalse(i == 1000 and is_named())
+            self.attack("push", self.spare.directory, self.target, *paths[i:i + 8])
+        fleet.wait_until(is_named, 30, "status names the node")
+        self.prod.run("expel", "spare")
+        self.assertFalse(is_named())
 
     def test_claiming_an_old_version_vetoes_no_option(self):
         member = lambda: next(row for row in self.prod.ask("members")["items"] if row["name"] == "kiosk")

@@ -556,6 +556,16 @@ static void find_storage_loss(const struct api *api, struct problem_list *found)
                     : reason_make(REASON_FINDING_STORAGE_LOST_HISTORY, store->lost_ms));
 }
 
+static void find_flood(const struct api *api, struct problem_list *found)
+{
+    const struct event_flood *flood = &api->self->store_space.flood;
+    const struct directory_node *node = directory_find(&api->self->directory, &flood->signer);
+    if (node && !node->is_revoked && llabs(api->self->clock.system_ms - flood->wall_ms) < STORAGE_LOSS_MS)
+        problem_add(
+            found, problem_about_node(api, &flood->signer),
+            reason_make(REASON_FINDING_FLOOD, fleet_node_name(api->fleet, &flood->signer), flood->job));
+}
+
 static void find_own(const struct api *api, struct problem_list *found)
 {
     const struct control_problem own = problem_about_node(api, &api->self->id);
@@ -660,6 +670,7 @@ void problems_find(const struct api *api, const struct answer *status, struct pr
     find_overloaded(api, status->asked_ms, &found);
     job_problems_find_quarantined(api, &found);
     find_storage_loss(api, &found);
+    find_flood(api, &found);
     find_clock_behind(api, &found);
     check_voters(api, &found);
     find_dead(api, &found);
