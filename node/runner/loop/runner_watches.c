@@ -15,8 +15,8 @@ static void authorize_watch(struct runner *runner, struct watchers_item *item, u
         item->owner = check_share_owner(&check);
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
-    else if (check_is_placed_elsewhere(&check, outcome) && item->state.log.fd >= 0)
-        watchers_drop(item, &item->definition);
+    else if (check_is_placed_elsewhere(&check, outcome))
+        watchers_leave(&runner->watchers, item);
     else if (outcome != 0 || check.user_error)
         watchers_disable(item, outcome ? REASON_NONE : check.user_error, check.user.name);
     else

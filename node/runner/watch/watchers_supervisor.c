@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
@@ -165,6 +166,7 @@ static struct watchers_item *add_new(struct watchers *watchers, const struct def
     memcpy(state->user, definition->user, sizeof state->user);
     state->since_ms =
         MAX_OF(MIN_OF(stamp_wall_ms(definition->stamp), wall_ms), wall_ms - NEW_TRIGGER_PAST_MS);
+    state->since_ms = MIN_OF(state->since_ms, watch_gaps_start_ms(&watchers->gaps, state, wall_ms));
     return item;
 }
 
@@ -200,7 +202,7 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
     }
 }
 
-void watchers_drop(struct watchers_item *item, const struct hash *definition)
+static void drop(struct watchers_item *item, const struct hash *definition)
 {
     const struct hash dropped_by = *definition; // may point into the item
     if (hash_is_zero(&item->dropped_by)) {
@@ -212,10 +214,35 @@ void watchers_drop(struct watchers_item *item, const struct hash *definition)
     item->dropped_by = dropped_by;
 }
 
+void watchers_leave(struct watchers *watchers, struct watchers_item *item)
+{
+    watch_gaps_forget_job(&watchers->gaps, &item->state);
+    if (item->state.log.fd >= 0) {
+        drop(item, &item->definition);
+    } else { // the files up to now are another node's
+        watchers_disable(item, REASON_NONE, "");
+        item->state.since_ms = clock_wall_ms();
+    }
+}
+
 bool watchers_has_dropped_changes(const struct watchers_item *item)
 {
     return !hash_is_zero(&item->dropped_by) && !item->last_scan_until_ms &&
            (item->is_unchecked || watch_state_count_waiting(&item->state));
+}
+
+// Notes the paths that the definition with this id has just replaced, and forgets those that it has.
+static void update_gaps(struct watchers *watchers, const struct definition *definition, const struct hash *id)
+{
+    for (size_t i = 0; due_count_kind(definition, DEFINITION_FILE) && i < watchers->count; i++) {
+        const struct watchers_item *item = watchers->items[i];
+        if (is_of_job(item, definition) && item->state.log.fd >= 0 && hash_is_zero(&item->dropped_by) &&
+            !hash_equal(&item->definition, id))
+            watch_gaps_open(&watchers->gaps, &item->state, clock_wall_ms());
+    }
+    for (size_t i = 0; i < watchers->count; i++)
+        if (hash_equal(&watchers->items[i]->definition, id))
+            watch_gaps_close(&watchers->gaps, &watchers->items[i]->state);
 }
 
 bool watchers_register(struct watchers *watchers, const struct hash *definition)
@@ -228,13 +255,14 @@ bool watchers_register(struct watchers *watchers, const struct hash *definition)
         return false;
     bind_triggers(watchers, &decoded, definition, true);
     bind_triggers(watchers, &decoded, definition, false);
+    update_gaps(watchers, &decoded, definition);
     for (size_t i = watchers->count; i-- > 0;) {
         struct watchers_item *item = watchers->items[i];
         if (hash_equal(&item->definition, definition)) {
             item->is_reported = false; // the network process may have restarted and lost the status
             has_some = true;
         } else if (is_of_job(item, &decoded) && item->state.log.fd >= 0) {
-            watchers_drop(item, definition);
+            drop(item, definition);
         } else if (is_of_job(item, &decoded)) {
             delete_item(watchers, i);
         }

@@ -20,6 +20,7 @@
 #include "node/runner/exec/user_account_lookup.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
+#include "node/runner/watch/watch_gaps.h"
 #include "node/runner/watch/watch_process.h"
 #include "node/runner/watch/watch_state.h"
 #include "proto/base/rate_limiter.h"
@@ -85,6 +86,7 @@ struct watchers {
     struct children *children;    // borrowed; set by the caller before the first watcher starts
     struct watchers_item **items; // owned, as is each item
     size_t count, capacity;
+    struct watch_gaps gaps;
     struct background_sync *sync; // owned; NULL until the first batch
     bool is_syncing;
     int ready; // epoll descriptor for all watcher pipes and for `sync`, or -1
@@ -111,9 +113,9 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
 // Stops the watcher of a job that may not run on this node. `user_error` says why the job's user could not be
 // looked up, or is REASON_NONE.
 void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user);
-// Ends a trigger that `definition`, the job's current one, no longer has on this node. Its state is deleted
-// once the changes that wait in it have a record. The state must have a log.
-void watchers_drop(struct watchers_item *item, const struct hash *definition);
+// Ends a trigger whose job does not select this node. Its state is deleted once the changes that wait in it
+// have a record.
+void watchers_leave(struct watchers *watchers, struct watchers_item *item);
 // Returns true if the trigger was dropped and scanned, and its changes need a record.
 bool watchers_has_dropped_changes(const struct watchers_item *item);
 // Returns the id of the latest definition of the item's job, or NULL if none is known.

@@ -34,6 +34,14 @@ class FilesNotLost(fleet_case.FleetCase):
             return False
         fleet.wait_until(is_watched, 20, "the path is watched")
 
+    def wait_only_watched(self, name):
+        def is_only():
+            with contextlib.suppress(FileNotFoundError):
+                states = [path.read_bytes() for path in pathlib.Path(self.one.directory, "runner").glob("watch-*")]
+                return len(states) == 1 and self.fleet.path(name).encode() in states[0]
+            return False
+        fleet.wait_until(is_only, 20, f"only {name} is watched")
+
     def state(self):
         """Returns the size, without preallocated zeroes, and the modification time of each trigger's state on disk."""
         found = []
@@ -121,6 +129,33 @@ class FilesNotLost(fleet_case.FleetCase):
             self.folder = other
         self.one.run("resume", "ingest")
         self.one.run("status", status=1)
+
+    def test_files_that_arrive_during_a_typo_in_the_path_run_after_its_correction(self):
+        self.add()
+        self.write("before")
+        self.expect("before")
+        self.wait_idle()
+        for typo in ("inn", "inm"):
+            self.one.run("set", "ingest", "--file", self.fleet.path(typo))
+            self.wait_only_watched(typo)
+            self.write(typo)
+        self.one.run("set", "ingest", "--file", self.folder)
+        self.expect("before", "inn", "inm")
+
+    def test_files_that_another_node_has_handled_do_not_run_again(self):
+        self.fleet.join("two", self.one)
+        self.add()
+        self.one.run("set", "ingest", "--file", self.fleet.path("inn"))
+        self.wait_only_watched("inn")
+        self.one.run("set", "ingest", "--file", self.folder, "--node", "two")
+        fleet.wait_until(lambda: not self.state(), 20, "the old state is deleted")
+        self.write("there")
+        self.expect("there")
+        self.one.run("set", "ingest", "--node", "one")
+        self.wait_watched()
+        self.write("here")
+        fleet.wait_until(lambda: "here" in self.handled(), 20, "the new file is handled")
+        self.assertEqual(self.handled().count("there"), 1)
 
     def test_unsettled_files_of_a_replaced_trigger_are_recorded_as_missed(self):
         self.add(quiet="1h")
