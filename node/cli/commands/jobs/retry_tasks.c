@@ -7,6 +7,7 @@
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/ledger/definition_validator.h"
 #include "node/ledger/occurrence_id.h"
@@ -56,24 +57,36 @@ static int find_unstarted_tasks(struct repeat *repeat)
     return client_has_answer(client) ? COMMAND_DONE : client_end(client);
 }
 
+static bool is_member(const struct repeat *repeat, const struct demand_nodes *members,
+                      const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&repeat->session.directory, id);
+    return !node || (!node->is_revoked && FIND_BY(members->members, members->count, node, id));
+}
+
 int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
 {
+    CLEANUP(demand_nodes_deinit) struct demand_nodes members = {0};
+    RETURN_IF_ERROR(demand_nodes_load(&repeat->session.client, &members));
+    RETURN_IF_ERROR(nodes_load(&repeat->session));
     if (!repeat->tasks.count && control_run_is_calendar(repeat->run))
         RETURN_IF_ERROR(find_unstarted_tasks(repeat));
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
-    const char *waiting = NULL, *left_out = NULL;
+    const char *waiting = NULL, *departed = NULL, *left_out = NULL;
     size_t left_out_count = 0;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
         const char *node = retry_tasks_node(row);
         const bool is_wanted = !only || strcmp(node, only) == 0;
         if (run_target_of(&row->target) != RUN_ONE_NODE || row->status == LEDGER_OK)
             continue;
-        if (is_wanted && !may_still_run(row)) {
+        const bool has_departed = !is_member(repeat, &members, &row->target);
+        if (is_wanted && !has_departed && !may_still_run(row)) {
             repeat->node = repeat->target_count ? NULL : node;
             *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;
             continue;
         }
-        waiting = is_wanted ? node : waiting;
+        if (is_wanted)
+            *(has_departed ? &departed : &waiting) = node;
         left_out = node;
         left_out_count++;
     }
@@ -81,6 +94,11 @@ int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
         return print_failure("the task of %s on %s has not ended, or may still run when that node returns "
                              "or its drain ends; wait for it, or use `katydid cancel %s`",
                              repeat->job, waiting, repeat->job);
+    if (departed && !repeat->target_count)
+        return print_failure(
+            "%s is no longer in the fleet, so its task of %s cannot be repeated; start a new "
+            "run with `katydid run %s`",
+            departed, repeat->job, repeat->job);
     if (only && !repeat->target_count)
         return print_failure(
             "that run of %s has no unsuccessful task on %s; `katydid runs %s` lists its tasks", repeat->job,
