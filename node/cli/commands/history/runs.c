@@ -241,6 +241,7 @@ static void print_list(struct list *list, const struct control_request *request,
         print_notice("nothing %s", request->failed       ? "failed"
                                    : request->duplicates ? "ran twice"
                                    : request->node       ? "ran on that node"
+                                   : request->since_ms   ? "was due in that period"
                                                          : "has been due yet");
 }
 
