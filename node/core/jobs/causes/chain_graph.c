@@ -174,7 +174,6 @@ uint64_t chain_graph_find_webhook(struct trigger_sources *sources, const struct 
 void chain_graph_list_steps(struct trigger_sources *sources, const struct job *job, struct buffer *out)
 {
     CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
-    completions_refresh(sources);
     if (!completions_has_next_step(sources, job->name))
         return;
     chain_graph_add(&graph, job);

@@ -50,12 +50,18 @@ bool completions_is_step_after(const struct completions_downstream *downstream, 
     return downstream->is_step && completions_follows(downstream, job, true);
 }
 
-bool completions_has_next_step(const struct trigger_sources *sources, const char *job)
+static bool has_next_step(const struct trigger_sources *sources, const char *job)
 {
     NAME_INDEX_FOR_EACH (i, &sources->completions.index, job)
         if (completions_is_step_after(&sources->completions.downstreams[i], job))
             return true;
     return false;
+}
+
+bool completions_has_next_step(struct trigger_sources *sources, const char *job)
+{
+    completions_refresh(sources);
+    return has_next_step(sources, job);
 }
 
 bool completions_records_unreached(const struct trigger_sources *sources, const struct job *job)
@@ -65,7 +71,7 @@ bool completions_records_unreached(const struct trigger_sources *sources, const 
         if (upstream_is_step(&definition->triggers[i]) &&
             definition->triggers[i].outcome != DEFINITION_OUTCOME_NOT_OK)
             return true;
-    return completions_has_next_step(sources, job->name);
+    return has_next_step(sources, job->name);
 }
 
 bool completions_takes_all(const struct trigger_sources *sources,

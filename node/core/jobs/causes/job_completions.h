@@ -136,9 +136,10 @@ bool completions_is_upstream(struct trigger_sources *sources, const char *job, b
 bool completions_may_reach_worker(struct trigger_sources *sources, const char *job);
 // Returns true if the trigger fires on some outcome of the job.
 bool completions_follows(const struct completions_downstream *downstream, const char *job, bool is_of_hook);
-// For the next five, the downstream list must be fresh. Steps are defined in chain_graph.h.
+// Steps are defined in chain_graph.h.
 bool completions_is_step_after(const struct completions_downstream *downstream, const char *job);
-bool completions_has_next_step(const struct trigger_sources *sources, const char *job);
+bool completions_has_next_step(struct trigger_sources *sources, const char *job);
+// For the next three, the downstream list must be fresh.
 // Returns false for a last step that waits only for failures. It would get a skip record after each success.
 bool completions_records_unreached(const struct trigger_sources *sources, const struct job *job);
 // Returns true if the trigger needs every outcome of `job`: to run, or to record that its step was not

@@ -316,7 +316,6 @@ static void end_key(const struct pass *pass, struct join_key *key, const struct 
 {
     struct reason reason = {0};
     reason_append(&reason, outcome->reason);
-    completions_refresh(pass->sources);
     if (!key->key.end_ms && completions_has_next_step(pass->sources, pass->job->name) &&
         !chain_graph_find_old_node(pass->sources->jobs))
         reason_append(&reason, REASON_CONST(JOIN_ENDED));

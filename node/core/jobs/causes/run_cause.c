@@ -390,6 +390,5 @@ bool cause_outlasts_success(struct trigger_sources *sources, const struct job *j
         return true;
     if (!job || !record.size)
         return false;
-    completions_refresh(sources);
     return job->spec.has_dependencies || completions_has_next_step(sources, job->name);
 }

@@ -126,7 +126,6 @@ static struct control_reply build_signed_reply(const struct api *api, const stru
                                 .conflict_total = job->row->conflict_count,
                                 .conflicts = storage ? storage->conflicts : NULL,
                                 .pauses = storage ? storage->pauses : NULL};
-    completions_refresh(api->ingest->sources);
     out->has_next_step = completions_has_next_step(api->ingest->sources, job->name) &&
                          !fleet_is_worker(api->fleet, &api->self->id);
     size_t free_bytes = ANSWER_LISTS_SIZE_MAX - find_fallback(job).size;

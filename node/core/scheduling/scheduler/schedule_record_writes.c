@@ -163,8 +163,6 @@ static void write_skip(struct schedule *schedule, struct job *job, struct ledger
     struct reason reason = {0};
     const bool is_first = job->row && job->row->active && !jobs_is_task(job, &key.target) &&
                           ledger_root_begins_with(&skip.root, key.due_ms, &key.cause);
-    if (is_first)
-        completions_refresh(schedule->sources);
     if (is_first && completions_has_next_step(schedule->sources, job->name)) {
         reason_append(&reason, skip.reason);
         if (has_started(attempts_find(&job->attempts, &key)))

@@ -297,7 +297,6 @@ static bool is_awaited(const struct schedule *schedule, const struct job *job)
 {
     if (reason_code(job->suspension->reason) != REASON_DRAINED)
         return false;
-    completions_refresh(schedule->sources);
     return fleet_is_attached(schedule->fleet, &schedule->self->id) ||
            completions_has_next_step(schedule->sources, job->name);
 }
