@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -16,6 +17,7 @@ struct pace { // how many runs an upstream job can have in an hour
     char job[NAME_JOB_SIZE];
     uint32_t usual;                 // by its schedule alone
     bool has_tasks, is_per_node;    // its runs are fan-outs; they take place on every node
+    char pin[NAME_SIZE];            // the one node of such a job that allows workers, or ""
     const struct definition *draft; // borrowed; its definition if that is about to be signed too
 };
 
@@ -73,6 +75,8 @@ static void measure(const struct definition *definition, struct pace *pace)
     pace->usual = 0;
     pace->has_tasks = definition->fanout.kind != 0;
     pace->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
+    if (pace->is_per_node && definition_allows_workers(definition))
+        snprintf(pace->pin, sizeof pace->pin, "%s", definition->node);
     if (preview_open_definition(definition, "UTC", &preview, &error) == 0)
         for (size_t i = 0; i < preview.due_count; i++)
             add_schedule(shortest_interval_ms(preview.dues[i]), pace);
@@ -161,6 +165,29 @@ static void warn_of_inputs(const struct paces *paces, const struct definition *d
     }
 }
 
+// No peer may sign the summary of a job that is pinned to a worker (ledger/record_signer.h).
+static int warn_of_pins(const struct paces *paces, const struct definition *definition,
+                        struct session *session)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
+            const struct pace *upstream = find(paces, trigger->jobs[k]);
+            if (!upstream || !upstream->pin[0] || !hides_tasks(upstream, definition))
+                continue;
+            RETURN_IF_ERROR(nodes_load(session));
+            const struct directory_node *node =
+                directory_next_named(&session->directory, upstream->pin, NULL);
+            if (node && node->is_worker)
+                print_notice(
+                    "a success of %s will not start %s, because it has --spread all and is pinned to "
+                    "the worker %s; remove --spread all, or select the worker by a label",
+                    name_short_job(upstream->job), definition->name, upstream->pin);
+        }
+    }
+    return COMMAND_DONE;
+}
+
 int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct session *session)
 {
     CLEANUP(paces_deinit) struct paces paces = {0};
@@ -178,6 +205,7 @@ int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct se
     for (size_t i = 0; i < count; i++) {
         warn_if_too_low(&paces, &jobs[i].definition);
         warn_of_inputs(&paces, &jobs[i].definition);
+        RETURN_IF_ERROR(warn_of_pins(&paces, &jobs[i].definition, session));
     }
     return COMMAND_DONE;
 }

@@ -116,6 +116,13 @@ class OneNode(fleet_case.FleetCase):
             answer = self.node.run("add", f"use-{name}", "--after", name, "--input", f"V={name}.v", *fleet.USER, "--", "true")
             self.assertEqual("can get no value for V" in answer.stderr, is_warned, answer.stderr)
 
+    def test_a_step_that_a_pinned_worker_cannot_start_gets_a_warning(self):
+        self.fleet.join("till", self.node, "--worker")
+        for name, pin in (("peer", self.node.name), ("worker", "till")):
+            self.node.add(name, "--spread", "all", "--workers", "--node", pin, "--", "true")
+            answer = self.node.run("add", f"after-{name}", "--after", name, *fleet.USER, "--", "true")
+            self.assertEqual("will not start" in answer.stderr, name == "worker", answer.stderr)
+
     def test_every_step_of_a_backfill_gets_its_date(self):
         dates = pathlib.Path(self.fleet.path("dates"))
         dates.touch()
