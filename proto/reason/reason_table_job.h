@@ -261,7 +261,7 @@
     ROW(CAUSE_EXPIRED, OTHER, "the event that triggered it has expired") \
     ROW(SCHEDULE_CHANGED_AFTER_CLAIM, OTHER, "the schedule was changed after the run was claimed") \
     ROW(VERSION_UNUSABLE, OTHER, \
-        "the job was edited, and the run cannot continue under its old version; start it again with `katydid run`") \
+        "the job was edited, and the run cannot continue under its old version; start it again with `katydid retry`") \
     ROW(NODES_REPLACED, OTHER, \
         "the job's nodes changed before any of them started the run; `katydid retry` starts it on the present ones") \
     ROW(SCHEDULE_CHANGED_BEFORE_START, OTHER, "the schedule was changed before the run started") \

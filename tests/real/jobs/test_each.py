@@ -50,6 +50,15 @@ class Each(fleet_case.FleetCase):
     def reason(self, job):
         return self.a.runs(job)[0]["reason_code"]
 
+    def test_a_corrected_label_starts_the_waiting_items(self):
+        self.a.run("label", "a", "role=big")
+        self.define("true", "--where", "role=bgi")
+        self.write(["x", "y"])
+        self.a.run("run", "list", "--wait")
+        self.a.run("set", "work", "--where", "role=big")
+        fleet.wait_until(lambda: self.lines("sum") == ["was=x", "was=y"], 30, "the chain run goes on")
+        self.assertEqual(self.lines("starts"), ["x", "y"])
+
     def test_definitions(self):
         self.define("true", "--each-max", "7")
         self.assertEqual([job["each"] for job in self.a.ask("jobs") if job["each"]],

@@ -298,8 +298,17 @@ static bool find_replaced(struct run_version *version, const struct subject *of)
     return false;
 }
 
-// Returns true if a run that began under another version may continue under the current one.
-static bool may_switch(const struct subject *of)
+// Returns true if the version `id` has the same list as the current one, so that an item keeps its number.
+static bool has_same_items(const struct subject *of, const struct hash *id)
+{
+    CLEANUP(run_version_deinit) struct run_version claimed = {0};
+    const struct definition_each *before = &claimed.replaced.each, *now = &of->current->each;
+    return decode(&claimed, of->jobs, of->job, id) && definition_has_each(&claimed.replaced) &&
+           strcmp(before->job, now->job) == 0 && strcmp(before->key, now->key) == 0;
+}
+
+// Returns true if a run that began under the version `id` may continue under the current one.
+static bool may_switch(const struct subject *of, const struct hash *id)
 {
     // A run of the whole fleet has no owner once the job is per-node. Every node that knows it would repeat
     // it.
@@ -307,11 +316,12 @@ static bool may_switch(const struct subject *of)
         return false;
     if (!has_tasks(of->job, of->key))
         return true;
+    if (definition_has_each(of->current))
+        return has_same_items(of, id);
     const struct attempts_key *task = run_target_of(&of->key->target) == RUN_ANY_NODE
                                           ? &attempts_next_task(&of->job->attempts, of->key, NULL)->key
                                           : of->key;
-    return of->current->fanout.count && !definition_has_each(of->current) &&
-           spread_task_of(&task->target).count == of->current->fanout.count;
+    return of->current->fanout.count && spread_task_of(&task->target).count == of->current->fanout.count;
 }
 
 bool run_version_init(struct run_version *version, const struct jobs *jobs, const struct job *job,
@@ -330,7 +340,7 @@ bool run_version_init(struct run_version *version, const struct jobs *jobs, cons
 
     if (is_edited && find_replaced(version, &of))
         return true;
-    if (!run_version_is_of_schedule(job, key) || (is_edited && !may_switch(&of)))
+    if (!run_version_is_of_schedule(job, key) || (is_edited && !may_switch(&of, &precedent->definition)))
         return false;
     version->id = job->spec.definition_id;
     version->definition = of.current;
