@@ -1,13 +1,13 @@
 // watch_gaps.h - since when a job has not watched a path that an edit replaced.
 //
 // If another edit brings the path back, as after a typo, the files that came in the gap are new. A gap is
-// known for a day, and only in memory. The least recent one makes way for a new one.
+// known for a week, and only in memory. The least recent one makes way for a new one.
 #ifndef NODE_RUNNER_WATCH_WATCH_GAPS_H
 #define NODE_RUNNER_WATCH_WATCH_GAPS_H
 
 #include "node/runner/watch/watch_state.h"
 
-enum { WATCH_GAPS_COUNT_MAX = 32, WATCH_GAPS_KEEP_MS = 24 * 3600 * 1000 };
+enum { WATCH_GAPS_COUNT_MAX = 32, WATCH_GAPS_KEEP_MS = 7 * 24 * 3600 * 1000 };
 
 struct watch_gaps { // zeroed when empty
     struct watch_gap {

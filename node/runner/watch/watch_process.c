@@ -251,7 +251,9 @@ static bool wait_for_scan(struct watch *watch)
     }
 }
 
-// Loads the files that the runner knows. Those that no longer match the pattern are reported as forgotten.
+// Loads the files that the runner knows. Those that no longer match the pattern stay known to it, so that
+// they are not new when the pattern is restored. They are reported as forgotten if they are pending, or too
+// many.
 static bool load_known(struct watch *watch)
 {
     CLEANUP(buffer_deinit) struct buffer input = {0};
@@ -264,7 +266,7 @@ static bool load_known(struct watch *watch)
         if (matches(watch, entry->name) || strcmp(entry->name, SNAPSHOT_DIRECTORY) == 0) {
             struct tracker_file *file = tracker_get(&watch->tracker, entry->name);
             file->known = file->current = entry->fingerprint;
-        } else if (!watch->since_ms) {
+        } else if (!watch->since_ms && (entry->kind || known.count > LIMIT_WATCHED_FILE_COUNT_MAX)) {
             file_list_append(&forgotten, entry->name, 0, 0);
         }
     }

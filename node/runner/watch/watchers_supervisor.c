@@ -152,8 +152,22 @@ static struct watchers_item *find_unused(const struct watchers *watchers, const 
     return NULL;
 }
 
+// Returns the Unix time since which the job has tried in vain to watch a path that definition `id` replaces,
+// or `wall_ms`. Such a path was probably mistyped, and its successor makes up for that time.
+static int64_t find_vain_start_ms(const struct watchers *watchers, const struct definition *definition,
+                                  const struct hash *id, int64_t wall_ms)
+{
+    for (size_t i = 0; i < watchers->count; i++) {
+        const struct watchers_item *item = watchers->items[i];
+        if (is_of_job(item, definition) && !hash_equal(&item->definition, id) &&
+            hash_is_zero(&item->dropped_by) && wall_ms - item->vain_since_ms < WATCH_GAPS_KEEP_MS)
+            return item->vain_since_ms;
+    }
+    return wall_ms;
+}
+
 static struct watchers_item *add_new(struct watchers *watchers, const struct definition *definition,
-                                     size_t trigger)
+                                     const struct hash *id, size_t trigger)
 {
     struct watchers_item *item = add_item(watchers);
     struct watch_state *state = &item->state;
@@ -167,6 +181,8 @@ static struct watchers_item *add_new(struct watchers *watchers, const struct def
     state->since_ms =
         MAX_OF(MIN_OF(stamp_wall_ms(definition->stamp), wall_ms), wall_ms - NEW_TRIGGER_PAST_MS);
     state->since_ms = MIN_OF(state->since_ms, watch_gaps_start_ms(&watchers->gaps, state, wall_ms));
+    state->since_ms = MIN_OF(state->since_ms, find_vain_start_ms(watchers, definition, id, wall_ms));
+    item->vain_since_ms = state->since_ms;
     return item;
 }
 
@@ -190,7 +206,7 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
         struct watchers_item *item = find_unused(watchers, definition, id, i, is_exact);
         if (!item && is_exact)
             continue;
-        item = item ? item : add_new(watchers, definition, i);
+        item = item ? item : add_new(watchers, definition, id, i);
         if (item->last_scan_until_ms)
             end_last_scan(item);
         item->definition = *id;
@@ -221,7 +237,7 @@ void watchers_leave(struct watchers *watchers, struct watchers_item *item)
         drop(item, &item->definition);
     } else { // the files up to now are another node's
         watchers_disable(item, REASON_NONE, "");
-        item->state.since_ms = clock_wall_ms();
+        item->state.since_ms = item->vain_since_ms = clock_wall_ms();
     }
 }
 
@@ -538,6 +554,8 @@ static bool handle_report(struct watchers *watchers, struct watchers_item *item,
         set_problem(item, explain_problem(watchers, item, report->problem, &files).packed);
         return true;
     }
+    if (files.count) // a directory counts as a file
+        item->vain_since_ms = 0;
     item->is_receiving = report->type == WATCH_REPORT_FILES_PART;
     if (item->lacks_share || watchers_share_is_full(watchers, item)) // this watcher takes them for known
         leave_out_new(item, &files);

@@ -69,6 +69,9 @@ struct watchers_item { // one file trigger of one job
     bool is_throttled;        // `output` is out of the epoll set until the key has time again
     unsigned throttled_ticks; // in a row that have found it so
 
+    int64_t
+        vain_since_ms; // the state's first since_ms, until the path is found or the runner restarts; then 0
+
     uint64_t batched_ms;  // when the latest batch was made, or 0
     uint64_t returned_ms; // no batch is made before this time, after returned batches or a write error
     unsigned returns;     // batches returned since one started

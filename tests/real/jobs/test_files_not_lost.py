@@ -142,6 +142,24 @@ class FilesNotLost(fleet_case.FleetCase):
         self.one.run("set", "ingest", "--file", self.folder)
         self.expect("before", "inn", "inm")
 
+    def test_files_that_arrive_before_the_first_path_is_corrected_run(self):
+        self.write("older-than-the-job")
+        self.add(path=self.fleet.path("inn"))
+        self.write("early")
+        self.assertIn("start no run", self.one.run("set", "ingest", "--file", self.folder).stderr)
+        self.expect("early")
+
+    def test_a_corrected_pattern_repeats_no_file(self):
+        self.add("--file-match", "*.csv")
+        self.write("done.csv")
+        self.expect("done.csv")
+        self.assertNotIn("start no run", self.one.run("set", "ingest", "--file-match", "*.cvs").stderr)
+        self.write("typo.cvs")
+        self.expect("done.csv", "typo.cvs")
+        self.write("meanwhile.csv")
+        self.one.run("set", "ingest", "--file-match", "*.csv")
+        self.expect("done.csv", "typo.cvs", "meanwhile.csv")
+
     def test_files_that_another_node_has_handled_do_not_run_again(self):
         self.fleet.join("two", self.one)
         self.add()
@@ -151,7 +169,7 @@ class FilesNotLost(fleet_case.FleetCase):
         fleet.wait_until(lambda: not self.state(), 20, "the old state is deleted")
         self.write("there")
         self.expect("there")
-        self.one.run("set", "ingest", "--node", "one")
+        self.assertIn("start no run", self.one.run("set", "ingest", "--node", "one").stderr)
         self.wait_watched()
         self.write("here")
         fleet.wait_until(lambda: "here" in self.handled(), 20, "the new file is handled")

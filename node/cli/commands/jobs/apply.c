@@ -28,6 +28,7 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/chain_edits.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/file_warnings.h"
 #include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
@@ -150,6 +151,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
         job_view_base(&session->signer, view, &base);
         file_changes_note(session, step->wanted, base.definition, &plan->set.arena);
         job_change_set_next(definition, &base, stamp);
+        file_warnings_print(base.definition, definition);
         RETURN_IF_ERROR(demand_fit_triggers_among(session, definition, base.definition, &plan->nodes));
         job_yaml_print_beside(base.definition, definition, name, &step->before);
         job_yaml_print_beside(definition, base.definition, name, &step->after);
@@ -341,6 +343,7 @@ static int plan_removal(void *context, const struct job_view *view)
                              name_short_job(view->job), file, plan->source);
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     RETURN_IF_ERROR(chain_edits_check(&plan->session, view, NULL));
+    file_warnings_print(definition, NULL);
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
     step->was_service = definition_is_service(definition);

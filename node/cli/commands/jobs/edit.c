@@ -31,6 +31,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/validate/chain_edits.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/file_warnings.h"
 #include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
@@ -180,6 +181,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     RETURN_IF_ERROR(chain_edits_check(editing->session, editing->view, definition));
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
+    file_warnings_print(editing->base.definition, definition);
     editing->release = definition->release;
     RETURN_IF_ERROR(demand_check(editing->session, definition));
     RETURN_IF_ERROR(demand_fit_triggers(editing->session, definition, editing->base.definition));
