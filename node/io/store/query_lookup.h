@@ -15,7 +15,6 @@ enum {
     // When searching for a run id, at most this many of the newest records that cover several due times are
     // examined.
     LOOKUP_RANGE_COUNT_MAX = 20000,
-    LOOKUP_RECENT_MS = 2 * 3600 * 1000,
 };
 
 // Emits everything that a node loads at startup (see store_start). Returns 0 or an error of database_run.

@@ -26,6 +26,7 @@
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/requests/api/api.h"
 #include "node/core/requests/api/job_problems.h"
+#include "node/core/requests/api/storage_problems.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/core/scheduling/scheduler/vote_wait.h"
@@ -47,7 +48,6 @@ enum {
     // A cursor may be this far ahead of a correct clock, because one claim can cover 10 s of due times
     CURSOR_AHEAD_MS = 15000,
     EXPEL_ADVICE_MS = 3600 * 1000, // expelling cannot be undone, so it is not suggested for a shorter outage
-    STORAGE_LOSS_MS = 24 * 3600 * 1000, // a loss through damage needs attention for this long
 };
 
 static const char *release_of(const char *version)
@@ -541,31 +541,6 @@ static void find_overloaded(const struct api *api, uint64_t since_ms, struct pro
     }
 }
 
-// Reports what a repair has lost, unless peers are there to send it again.
-static void find_storage_loss(const struct api *api, struct problem_list *found)
-{
-    const struct event_store_space *store = &api->self->store_space;
-    if (!store->lost_ms || llabs(api->self->clock.system_ms - store->lost_ms) >= STORAGE_LOSS_MS ||
-        fleet_has_other_peer(api->fleet))
-        return;
-    problem_add(found, problem_about_node(api, &api->self->id),
-                store->may_lack_jobs
-                    ? reason_make(REASON_FINDING_STORAGE_LOST_JOBS, store->lost_ms, store->lost_jobs)
-                : store->lost_ms > store->repaired_ms
-                    ? reason_make(REASON_FINDING_UPGRADE_UNDONE, store->lost_ms)
-                    : reason_make(REASON_FINDING_STORAGE_LOST_HISTORY, store->lost_ms));
-}
-
-static void find_flood(const struct api *api, struct problem_list *found)
-{
-    const struct event_flood *flood = &api->self->store_space.flood;
-    const struct directory_node *node = directory_find(&api->self->directory, &flood->signer);
-    if (node && !node->is_revoked && llabs(api->self->clock.system_ms - flood->wall_ms) < STORAGE_LOSS_MS)
-        problem_add(
-            found, problem_about_node(api, &flood->signer),
-            reason_make(REASON_FINDING_FLOOD, fleet_node_name(api->fleet, &flood->signer), flood->job));
-}
-
 static void find_own(const struct api *api, struct problem_list *found)
 {
     const struct control_problem own = problem_about_node(api, &api->self->id);
@@ -669,8 +644,7 @@ void problems_find(const struct api *api, const struct answer *status, struct pr
     find_own(api, &found);
     find_overloaded(api, status->asked_ms, &found);
     job_problems_find_quarantined(api, &found);
-    find_storage_loss(api, &found);
-    find_flood(api, &found);
+    storage_problems_find(api, &found);
     find_clock_behind(api, &found);
     check_voters(api, &found);
     find_dead(api, &found);
