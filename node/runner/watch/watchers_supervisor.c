@@ -254,7 +254,8 @@ static void update_gaps(struct watchers *watchers, const struct definition *defi
         const struct watchers_item *item = watchers->items[i];
         if (is_of_job(item, definition) && item->state.log.fd >= 0 && hash_is_zero(&item->dropped_by) &&
             !hash_equal(&item->definition, id))
-            watch_gaps_open(&watchers->gaps, &item->state, clock_wall_ms());
+            watch_gaps_open(&watchers->gaps, &item->state, clock_wall_ms(),
+                            item->owner.class != SHARE_RESTRICTED);
     }
     for (size_t i = 0; i < watchers->count; i++)
         if (hash_equal(&watchers->items[i]->definition, id))
