@@ -390,6 +390,8 @@ static void read_result(struct core *core, const struct event *event)
         end_read(core, event->is.rows_done.query, event->is.rows_done.failed, event->is.rows_done.more);
     else
         finish_loading(core);
+    if (event->kind == EVENT_ROWS_DONE && !event->is.rows_done.query && event->is.rows_done.more)
+        data_problems_note_unreadable(&core->ledger.contents);
 }
 
 static void handle_output(struct core *core, const struct event *event)

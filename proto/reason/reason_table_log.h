@@ -248,7 +248,7 @@
         "that name; see `katydid members`, and remove the wrong one with `katydid expel ID`") \
     ROW(FINDING_READ_FAILED, OTHER, \
         "a read from the database failed on {node}, so runs may be late, repeat or be reported wrongly; " \
-        "check that node's memory and disk, then run `katydid restart` there") \
+        "check that node's memory and disk, and whether another node floods its history, then run `katydid restart` there") \
     ROW(FINDING_WORK_EXPIRED, OTHER, \
         "{node} was offline or cut off when an event or one-off work[ ({job})] expired, so some of its runs " \
         "may be missing; its log names each; check what has run before you send them again") \

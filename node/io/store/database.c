@@ -36,6 +36,8 @@ int database_outcome(struct database *database, int result)
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
         return STORE_CORRUPT;
+    case SQLITE_INTERRUPT:
+        return STORE_TOO_COSTLY;
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
         return STORE_BUSY;
@@ -85,10 +87,12 @@ int database_configure(struct database *database, enum database_journal journal)
         database, "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0");
 }
 
-static int on_progress(void *database)
+static int on_progress(void *context)
 {
+    struct database *database = context;
     database_report_progress(database);
-    return 0;
+    database->step_count += PROGRESS_STEP_COUNT;
+    return database->step_count_max && database->step_count > database->step_count_max;
 }
 
 void database_report_progress(const struct database *database)
@@ -117,7 +121,7 @@ int database_connect(struct database *database, const char *path, const struct s
                                              "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON");
     if (outcome)
         database_deinit(database);
-    else if (options->on_progress)
+    else
         sqlite3_progress_handler(database->connection, PROGRESS_STEP_COUNT, on_progress, database);
     return outcome;
 }

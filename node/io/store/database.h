@@ -43,8 +43,11 @@ struct database {
     bool is_audit_behind;      // audit_table_copy() has work
     int64_t wall_ms;           // when the present write arrived, or 0 if unknown
     void (*on_progress)(void); // see store_options; may be NULL
-    int64_t scrubbed_bytes;    // where database_scrub goes on
-    bool is_scrubbed;          // it has reached the end of the file at least once
+    // SQLite's instructions so far, roughly. Beyond a nonzero maximum, a statement fails with
+    // STORE_TOO_COSTLY. Set that only for a SELECT: any other statement would roll the open transaction back.
+    uint64_t step_count, step_count_max;
+    int64_t scrubbed_bytes; // where database_scrub goes on
+    bool is_scrubbed;       // it has reached the end of the file at least once
 };
 
 enum database_journal { DATABASE_WAL, DATABASE_NO_JOURNAL };

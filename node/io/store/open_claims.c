@@ -6,9 +6,19 @@
 
 #pragma GCC diagnostic ignored "-Woverlength-strings" // the statements have more than 4,095 characters
 
+enum { STEP_COUNT_MIN = 10 * 1000 * 1000, PAGE_STEP_COUNT = 4000 };
+
+// Runs a search within a budget that grows with the database. Returns STORE_TOO_COSTLY beyond it.
 static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
 {
-    return result_set_gather(set, database_prepare(set->database, sql, values));
+    struct database *database = set->database;
+    int64_t page_count = 0;
+    int outcome = database_number(database, "PRAGMA page_count", NULL, &page_count);
+    database->step_count_max = database->step_count + STEP_COUNT_MIN + (uint64_t)page_count * PAGE_STEP_COUNT;
+    if (!outcome)
+        outcome = result_set_gather(set, database_prepare(database, sql, values));
+    database->step_count_max = 0;
+    return outcome;
 }
 
 // SQL fragments that find runs which were assigned to a node (claimed) but have no result yet. Both a claim
@@ -32,21 +42,31 @@ static int gather(struct result_set *set, const char *sql, const struct sql_valu
 #define IS_LOADED_BY_CAUSE                                                                                   \
     "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
     " OR " SCHEMA_IS_TRANSIENT "))"
+#define IS_RECENT "(at >= ?1 OR last >= ?1 OR " IS_LOADED_BY_CAUSE ")"
+#define SIBLINGS(index, same_cause)                                                                          \
+    " UNION SELECT b.ledger, b.position FROM old f CROSS JOIN item b INDEXED BY " index                      \
+    " ON b.job = f.job AND "                                                                                 \
+    "b.last = f.last WHERE " same_cause " AND b.count = 1 AND (b." SCHEMA_IS_OF_RUN                          \
+    " OR b.target != low OR b.target != high)"
+#define AWAITED                                                                                              \
+    " UNION SELECT b.ledger, b.position FROM (SELECT DISTINCT e.job, e.last FROM hold h CROSS JOIN item e "  \
+    "ON "                                                                                                    \
+    "e.job = h.job WHERE " SCHEMA_IS_AWAITED ") f CROSS JOIN item b ON b.job = f.job AND b.last = f.last"
 // Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
 // have no result. For an old claim without a result, also selects the other runs and the tasks of its due
 // time. Also selects the runs that waiting work depends on.
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AND NOT " IS_LOADED_BY_CAUSE " AS is_old FROM item i WHERE NOT " IS_DONE_TASK
-    " AND (at >= ?1 OR last >= ?1 OR " IS_LOADED_BY_CAUSE " OR " LACKS_RESULT "))"
-    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM (SELECT job, last, cause, "
-    "MIN(target) AS low, MAX(target) AS high FROM found WHERE is_old GROUP BY 1, 2, 3) f CROSS JOIN item b "
-    "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE b.cause IS f.cause AND "
-    "b.count = 1 AND (b." SCHEMA_IS_OF_RUN " OR b.target != low OR b.target != high) "
-    "UNION SELECT b.ledger, b.position FROM (SELECT DISTINCT e.job, e.last FROM hold h CROSS JOIN item e ON "
-    "e.job = h.job WHERE " SCHEMA_IS_AWAITED ") f CROSS JOIN item b ON b.job = f.job AND b.last = f.last";
+    " AND (" IS_RECENT " OR " LACKS_RESULT ")), old AS MATERIALIZED (SELECT job, last, cause, "
+    "MIN(target) AS low, MAX(target) AS high FROM found WHERE is_old GROUP BY 1, 2, 3) "
+    "SELECT ledger, position FROM found" SIBLINGS("item_cause", "b.cause = f.cause")
+        SIBLINGS("item_job", "f.cause IS NULL AND +b.cause IS NULL") AWAITED;
+// The same without the old claims.
+static const char RECENT[] =
+    "SELECT ledger, position FROM item i WHERE NOT " IS_DONE_TASK " AND " IS_RECENT AWAITED;
 
-int open_claims_load(struct result_set *set, int64_t wall_ms)
+int open_claims_load(struct result_set *set, int64_t wall_ms, bool *ret_is_partial)
 {
     static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
     int64_t newest_ms = 0, few_ms = 0;
@@ -54,7 +74,12 @@ int open_claims_load(struct result_set *set, int64_t wall_ms)
     if (!outcome)
         outcome = database_number(set->database, few, NULL, &few_ms);
     int64_t from_ms = MIN_OF(MIN_OF(newest_ms, wall_ms) - OPEN_CLAIMS_RECENT_MS, few_ms);
-    return outcome ? outcome : gather(set, RECENT_OR_OPEN, SQL_VALUES(SQL_NUMBER(from_ms)));
+    const struct sql_value *values = SQL_VALUES(SQL_NUMBER(from_ms));
+    if (!outcome)
+        outcome = gather(set, RECENT_OR_OPEN, values);
+    *ret_is_partial = outcome == STORE_TOO_COSTLY;
+    return *ret_is_partial ? result_set_gather(set, database_prepare(set->database, RECENT, values))
+                           : outcome;
 }
 
 int open_claims_answer(struct result_set *set, const struct effect_query *query)
@@ -69,16 +94,18 @@ int open_claims_answer(struct result_set *set, const struct effect_query *query)
 #define ENDS_IN(index)                                                                                       \
     " UNION SELECT r.ledger, r.position, iif(r." SCHEMA_IS_RESULT                                            \
     ", 0, 2) FROM found i CROSS JOIN item r INDEXED BY " index " ON r." SCHEMA_IS_NO_CLAIM " AND "
-#define NEAR_CLAIM " AND " SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
-#define PLAIN_ENDS ENDS_IN("item_job") "i.target < " SERIES_FIRST_TASK NEAR_CLAIM
-#define TASK_ENDS  ENDS_IN("item_task") "+r.target >= " SERIES_FIRST_TASK NEAR_CLAIM
-#define LONG_ENDS  ENDS_IN("item_long") LONG_SKIP_OF_CLAIM
+#define NEAR_CLAIM  " AND " SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+#define CAUSED_ENDS ENDS_IN("item_cause") "r.cause = i.cause" NEAR_CLAIM
+#define PLAIN_ENDS  ENDS_IN("item_job") "i.cause IS NULL AND i.target < " SERIES_FIRST_TASK NEAR_CLAIM
+#define TASK_ENDS   ENDS_IN("item_task") "i.cause IS NULL AND +r.target >= " SERIES_FIRST_TASK NEAR_CLAIM
+#define LONG_ENDS   ENDS_IN("item_long") LONG_SKIP_OF_CLAIM
     static const char sql[] =
         "WITH found AS MATERIALIZED (SELECT * FROM item i INDEXED BY item_job WHERE job = ?1 AND last >= ?2 "
         "AND " LACKS_RESULT " AND NOT EXISTS (" COVERING
         ") AND NOT EXISTS (SELECT 1 FROM item r INDEXED BY item_long WHERE " LONG_SKIP_OF_CLAIM
         " AND " COVERS_CLAIM "))"
-        "SELECT ledger, position, 1 FROM found" PLAIN_ENDS TASK_ENDS LONG_ENDS " ORDER BY 3, 1, 2";
+        "SELECT ledger, position, 1 FROM found" CAUSED_ENDS PLAIN_ENDS TASK_ENDS LONG_ENDS
+        " ORDER BY 3, 1, 2";
     int64_t from_ms = 0;
     set->is_ordered = true;
     int outcome = job_records_start(set->database, query, &from_ms);

@@ -103,7 +103,8 @@ static int answer_end(struct result_set *set, const char *job)
     return emit_ends(set, job[0] ? ENDS "WHERE job = ?1 ORDER BY last, cause DESC" : ENDS LATEST_END, job);
 }
 
-int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink)
+int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink,
+                bool *ret_more)
 {
     struct result_set set = {.database = database, .sink = sink};
     int outcome = load_records(&set);
@@ -125,7 +126,7 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
     if (!outcome)
         outcome = gather(&set, "SELECT ledger, position FROM cursor", NULL);
     if (!outcome)
-        outcome = open_claims_load(&set, wall_ms);
+        outcome = open_claims_load(&set, wall_ms, ret_more);
     return result_set_finish(&set, outcome);
 }
 
@@ -169,12 +170,12 @@ enum success { SUCCESS_NONE, SUCCESS_FIRST_ROUND = 1, SUCCESS_REPAIRED = 2 }; //
 static int find_success(struct result_set *set, const struct series *series, enum success *ret)
 {
     static const char sql[] =
-        SERIES_SELECT("1", e, "?5",
-                      SERIES_IS
-                      "AND" SERIES_NEAR
-                      "AND " SCHEMA_IS_OK) "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
-                                           "AND" SERIES_FAR "AND " SCHEMA_IS_OK " UNION ALL SELECT 2" ROUNDS
-                                           "AND target = ?5 AND " SCHEMA_IS_OK " LIMIT 1";
+        SERIES_FIND("1", e, "?5", "?6",
+                    SERIES_IS
+                    "AND" SERIES_NEAR
+                    "AND " SCHEMA_IS_OK) "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
+                                         "AND" SERIES_FAR "AND " SCHEMA_IS_OK " UNION ALL SELECT 2" ROUNDS
+                                         "AND target = ?5 AND " SCHEMA_IS_OK " LIMIT 1";
     sqlite3_stmt *statement = prepare_series(set, sql, series);
     int outcome;
     *ret = database_next(set->database, statement, &outcome) ? (enum success)sqlite3_column_int(statement, 0)
@@ -511,23 +512,13 @@ static int answer_cause(struct result_set *set, const struct effect_query *query
                   SQL_VALUES(SQL_HASH(*cause), SQL_HASH(last)));
 }
 
-// Collects one node's task of a run with a cause. No index has both, so a small run is searched for the node,
-// and otherwise the node's history for the run.
+// Collects one node's task of a run with a cause.
 static int answer_task(struct result_set *set, const struct effect_query *query)
 {
-    static const char is_large[] = "SELECT EXISTS (SELECT 1 FROM item INDEXED BY item_cause WHERE cause = ?1 "
-                                   "AND job = ?2 LIMIT 1 OFFSET 256)";
-    static const char by_run[] = "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause = ?1 "
-                                 "AND job = ?2 AND target = ?3";
-    static const char by_node[] =
-        SERIES_SELECT("ledger, position", e, "?3", "cause = ?1 AND job = ?2 AND target = ?3");
-    int64_t large = 0;
-    const int outcome = database_number(set->database, is_large,
-                                        SQL_VALUES(SQL_HASH(query->cause), SQL_TEXT(query->job)), &large);
-    return outcome
-               ? outcome
-               : gather(set, large ? by_node : by_run,
-                        SQL_VALUES(SQL_HASH(query->cause), SQL_TEXT(query->job), SQL_NODE(query->target)));
+    return gather(set,
+                  "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause = ?1 AND job = ?2 AND "
+                  "target = ?3",
+                  SQL_VALUES(SQL_HASH(query->cause), SQL_TEXT(query->job), SQL_NODE(query->target)));
 }
 
 static int answer_due(struct result_set *set, const struct effect_query *query)

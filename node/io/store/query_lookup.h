@@ -17,8 +17,10 @@ enum {
     LOOKUP_RANGE_COUNT_MAX = 20000,
 };
 
-// Emits everything that a node loads at startup (see store_start). Returns 0 or an error of database_run.
-int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink) WARN_UNUSED;
+// Emits everything that a node loads at startup (see store_start). Sets `*ret_more` if it left out old open
+// claims (open_claims.h). Returns 0 or an error of database_run.
+int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink,
+                bool *ret_more) WARN_UNUSED;
 
 // Runs a query and emits its rows. With each matching item come all other items of the same due times and of
 // their tasks (proto/record/spread_settings.h), which do not count towards the limit. Sets `*ret_more` if the

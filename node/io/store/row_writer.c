@@ -242,8 +242,8 @@ static int check_claim(struct database *database, const struct decoded_record *r
 {
     static const char sql[] =
         "SELECT 1 FROM history_end WHERE job = ?1 AND last >= MAX(?8, ?9) AND (?6 IS NULL OR "
-        "?6 NOT IN (" SCHEMA_CAUSES ")) AND NOT EXISTS (" SERIES_SELECT(
-            "1", e, "?5", SERIES_IS "AND last >= ?7 AND (?8 = 0 OR first <= ?8)") ")";
+        "?6 NOT IN (" SCHEMA_CAUSES ")) AND NOT EXISTS (" SERIES_FIND(
+            "1", e, "?5", "?6", SERIES_IS "AND last >= ?7 AND (?8 = 0 OR first <= ?8)") ")";
     struct item item;
     item_of(record, index, &item);
     return database_number(database, sql, SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(item.at_ms)),

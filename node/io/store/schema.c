@@ -197,8 +197,6 @@ static const char *const STEPS[] = {
      "CREATE INDEX audit_oldest ON audit (share, arrived);"
      "CREATE INDEX audit_arrived ON audit (arrived, key);"
      // Thousands of jobs can share one cause.
-     "DROP INDEX item_cause;"
-     "CREATE INDEX item_cause ON item (cause, job) WHERE cause IS NOT NULL;"
      "DROP INDEX backlog_cause;"
      "CREATE INDEX backlog_cause ON backlog (cause, job);"
      // Unix time in ms; only for entries of the authority log, which the audit log does not copy.
@@ -225,8 +223,11 @@ static const char *const STEPS[] = {
     // See bulk_output.h.
     ("CREATE TRIGGER output_gone AFTER DELETE ON ledger WHEN old.kind = 69 BEGIN"
      " DELETE FROM chunk WHERE copy = -old.row; END;"),
-    // A run with `each` has thousands of numbered tasks too.
-    "DROP INDEX item_task; CREATE INDEX item_task ON item (job, target, last) WHERE +target >= x'00';",
+    // Numbered tasks, and runs with a cause, are also found without reading thousands of others
+    // (SERIES_FIND).
+    ("DROP INDEX item_task; CREATE INDEX item_task ON item (job, target, last) WHERE +target >= x'00';"
+     "DROP INDEX item_cause; CREATE INDEX item_cause ON item (cause, job, target, last) WHERE cause IS NOT "
+     "NULL;"),
 };
 
 size_t schema_version(void)

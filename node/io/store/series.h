@@ -55,13 +55,19 @@ struct series {
     "SELECT " columns " FROM item " #as " INDEXED BY item_job WHERE " target " < " SERIES_FIRST_TASK         \
     " AND " condition " UNION ALL SELECT " columns " FROM item " #as " INDEXED BY item_task WHERE +" #as     \
     ".target >= " SERIES_FIRST_TASK " AND " condition " "
+// Likewise if `condition` also requires the cause `cause`, which may be NULL. Thousands of runs with
+// different causes can share a minute.
+#define SERIES_FIND(columns, as, target, cause, condition)                                                   \
+    "SELECT " columns " FROM item " #as " INDEXED BY item_cause WHERE " #as ".cause = " cause                \
+    " AND " condition " UNION ALL " SERIES_SELECT(columns, as, target, cause " IS NULL AND " condition)
 // Likewise for the items that overlap the outer row `i`, except for long ones that end much later.
 #define SERIES_MEETING(columns, as, condition)                                                               \
-    SERIES_SELECT(columns, as, "i.target", SERIES_SAME(as, i) " AND " SERIES_MEETS(as, i) " AND " condition)
+    SERIES_FIND(columns, as, "i.target", "i.cause",                                                          \
+                SERIES_SAME(as, i) " AND " SERIES_MEETS(as, i) " AND " condition)
 
 // Selects (ledger, position, run) of the items that overlap the series bound by SERIES_VALUES.
 #define SERIES_ITEMS                                                                                         \
-    SERIES_SELECT("ledger, position, run", e, "?5", SERIES_IS "AND" SERIES_NEAR)                             \
+    SERIES_FIND("ledger, position, run", e, "?5", "?6", SERIES_IS "AND" SERIES_NEAR)                         \
     "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
 
 // Selects `columns` of the items that overlap the period from ?2 to ?3, newest first. `which` is "" or a

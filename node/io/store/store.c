@@ -248,7 +248,7 @@ static void answer(struct store *store, const struct effect_query *query)
         report_space(store, &sink);
     if (!outcome)
         outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
-                        : lookup_load(&store->database, clock_wall_ms(), &sink);
+                        : lookup_load(&store->database, clock_wall_ms(), &sink, &done.is.rows_done.more);
     done.is.rows_done.failed = outcome != 0;
     if (outcome == STORE_CORRUPT)
         commit_fail(&store->commit, outcome);

@@ -216,7 +216,7 @@ static void answer(struct sim_disk *disk, const struct effect_query *query)
         return;
     }
     int outcome = query ? lookup_query(&disk->database, query, &sink, &more)
-                        : lookup_load(&disk->database, sim_node_wall_ms(disk->node), &sink);
+                        : lookup_load(&disk->database, sim_node_wall_ms(disk->node), &sink, &more);
     assert(outcome == 0);
     notify_core(disk, (struct event){.kind = EVENT_ROWS_DONE,
                                      .is.rows_done = {.query = listener.query, .more = more}});

@@ -9,6 +9,7 @@
 
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/query_lookup.h"
+#include "proto/base/time_units.h"
 #include "proto/record/spread_settings.h"
 #include "tests/unit/support/store/support_store.h"
 
@@ -378,32 +379,73 @@ static void large_batches_are_surveyed_in_linear_time(void **state)
     assert_in_range(step_count, 1, 10 * 1000 * 1000);
 }
 
-// The search must not compare each open claim with all other tasks of its run.
-static void open_items_are_found_in_linear_time(void **state)
+enum { CLAIM_COUNT = 4096 };
+enum crowd { OF_TASKS, OF_CAUSES, OF_ONE_RUN };
+
+// Writes open claims for the same moment, which is not recent.
+static void put_open_claims(enum crowd crowd)
 {
-    (void)state;
-    enum { COUNT = 2000 };
-    struct ledger_occurrence item = support_due("p", SUPPORT_WALL_MS);
-    for (uint16_t task = 1; task <= COUNT; task++) {
-        item.target = spread_target((struct spread_task){task, COUNT});
-        struct ledger_claim claim = support_claim(&item);
-        claim.run = support_run(&item, task); // which ignores the target
-        support_store_claim(fixture, &claim);
+    for (uint16_t number = 1; number <= CLAIM_COUNT;) {
+        struct ledger_claim claims[32];
+        struct buffer body = {0};
+        for (size_t i = 0; i < COUNT_OF(claims); i++, number++) {
+            struct ledger_occurrence run =
+                support_due("p", crowd == OF_CAUSES ? 0 : SUPPORT_WALL_MS - DAY_MS);
+            if (crowd == OF_TASKS)
+                run.target = spread_target((struct spread_task){number, CLAIM_COUNT});
+            if (crowd == OF_CAUSES)
+                memcpy(run.cause.b, &number, sizeof number);
+            claims[i] = support_claim(&run);
+            claims[i].run = support_run(&run, number);
+            claims[i].at_ms = SUPPORT_WALL_MS - DAY_MS;
+        }
+        ledger_claims_encode(claims, COUNT_OF(claims), &body);
+        support_store_sign(fixture, 1, ENVELOPE_CLAIM, &body);
     }
+    support_store_crowd(fixture, SUPPORT_WALL_MS);
     support_store_settle(fixture);
-    support_store_close(fixture);
+}
+
+static void search_open_claims(enum crowd crowd)
+{
     struct database database = {0};
-    size_t count = 0;
-    bool has_more = false;
-    const struct effect_query query = {.kind = EFFECT_QUERY_OPEN, .job = "main/p"};
+    size_t found_count = 0, loaded_count = 0;
+    bool has_more = false, is_partial = false;
+    put_open_claims(crowd);
+    support_store_close(fixture);
     assert_int_equal(database_open(&database, fixture->path, &fixture->options), 0);
-    assert_int_equal(lookup_query(&database, &query, &(struct result_set_sink){count_row, &count}, &has_more),
-                     0);
+    const int searched =
+                  lookup_query(&database, &(struct effect_query){.kind = EFFECT_QUERY_OPEN, .job = "main/p"},
+                               &(struct result_set_sink){count_row, &found_count}, &has_more),
+              loaded = lookup_load(&database, SUPPORT_WALL_MS,
+                                   &(struct result_set_sink){count_row, &loaded_count}, &is_partial);
     const int64_t step_count = count_steps(&database);
     database_deinit(&database);
     support_store_open(fixture);
-    assert_int_equal(count, COUNT);
-    assert_in_range(step_count, 1, 2000 * COUNT);
+    const bool is_hostile = crowd == OF_ONE_RUN;
+    assert_int_equal(searched, is_hostile ? STORE_TOO_COSTLY : 0);
+    assert_int_equal(found_count, is_hostile ? 0 : CLAIM_COUNT);
+    assert_true(loaded == 0 && is_partial == is_hostile);
+    assert_int_equal(loaded_count, SUPPORT_CROWD + found_count);
+    assert_in_range(step_count, 1, (is_hostile ? 10000 : 2000) * CLAIM_COUNT);
+}
+
+static void open_tasks_of_one_run_are_found_in_linear_time(void **state)
+{
+    (void)state;
+    search_open_claims(OF_TASKS);
+}
+
+static void open_runs_of_one_moment_are_found_in_linear_time(void **state)
+{
+    (void)state;
+    search_open_claims(OF_CAUSES);
+}
+
+static void a_pile_of_claims_stalls_neither_a_search_nor_the_start(void **state)
+{
+    (void)state;
+    search_open_claims(OF_ONE_RUN);
 }
 
 int main(void)
@@ -421,7 +463,9 @@ int main(void)
         TEST(open_blocks_do_not_evict_a_small_namespace),
         TEST(runs_that_must_stay_do_not_shield_the_others_of_their_namespace),
         TEST(small_batches_are_not_pruned_one_scan_each),
-        TEST(open_items_are_found_in_linear_time),
+        TEST(open_tasks_of_one_run_are_found_in_linear_time),
+        TEST(open_runs_of_one_moment_are_found_in_linear_time),
+        TEST(a_pile_of_claims_stalls_neither_a_search_nor_the_start),
         TEST(large_batches_are_surveyed_in_linear_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
