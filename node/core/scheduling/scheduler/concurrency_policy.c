@@ -192,8 +192,10 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
     if (jobs_definition(schedule->jobs, job)->busy != DEFINITION_BUSY_REPLACE ||
         schedule_is_admitted(job, pending))
         return false;
+    const uint32_t parallel_count = definition_parallel_count(jobs_definition(schedule->jobs, job));
+    const size_t pile_count = parallel_count + CONCURRENCY_PILE_COUNT;
     size_t due_count = 0;
-    for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
+    for (size_t i = 0; (pending->entry || job->pending.count > pile_count) && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
         // A catch-up run starts later than one that is on time, but is the older of the two
         const bool is_later = other->key.due_ms && pending->key.due_ms
@@ -202,9 +204,8 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
         due_count += other->start_ms <= schedule->self->wall_ms && !other->entry && is_later &&
                      run_kind_of_key(&other->key) != RUN_BACKFILL;
     }
-    return due_count &&
-           job->run_count + job->pending.queued_count >=
-               definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
+    const bool is_next = pending->entry && job->run_count + job->pending.queued_count >= parallel_count;
+    return due_count >= (is_next ? 1 : pile_count) &&
            policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
 }
 

@@ -22,10 +22,13 @@ struct job;
 struct jobs_pending;
 struct schedule;
 
+enum { CONCURRENCY_PILE_COUNT = 32 }; // beyond the runs that a job may have at once
+
 enum start_decision { START_NOW, START_LATER, START_NEVER };
 
 // Returns true if the queued attempt would be cancelled as soon as it started, because the job's concurrency
-// policy is `replace` and a later attempt is already due.
+// policy is `replace` and a later attempt is already due. So is any attempt with a pile of later ones:
+// skipping those one at a time, as each is queued, would take cubic time.
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending);
 // Applies the job's concurrency policy to a due attempt. Returns START_NOW if the attempt may enter the run

@@ -102,6 +102,20 @@ static void event_run_is_queued_by_default(void **state)
     assert_int_equal(concurrency_decide(&core->schedule, job, &event), START_NEVER);
 }
 
+static void replace_lets_no_pile_of_runs_wait(void **state)
+{
+    (void)state;
+    struct job *job = add_job(DEFINITION_BUSY_REPLACE);
+    start_first(job);
+    for (int64_t minute = 2; minute < 4 + CONCURRENCY_PILE_COUNT; minute++) {
+        const struct jobs_pending pending = due(job, minute, FRAME_SCHEDULED);
+        core->self.wall_ms = pending.start_ms;
+        jobs_add_pending(job, &pending);
+    }
+    assert_true(concurrency_is_replaced(&core->schedule, job, &job->pending.items[0]));
+    assert_false(concurrency_is_replaced(&core->schedule, job, &job->pending.items[1]));
+}
+
 static void replace_terminates_the_run_and_waits(void **state)
 {
     (void)state;
@@ -176,6 +190,7 @@ int main(void)
         SUPPORT_CORE_TEST(catch_up_run_waits_despite_skip_policy),
         SUPPORT_CORE_TEST(event_run_is_queued_by_default),
         SUPPORT_CORE_TEST(replace_terminates_the_run_and_waits),
+        SUPPORT_CORE_TEST(replace_lets_no_pile_of_runs_wait),
         SUPPORT_CORE_TEST(parallel_runs_are_allowed_up_to_a_limit),
         SUPPORT_CORE_TEST(full_queue_rejects_runs),
         SUPPORT_CORE_TEST(remote_run_counts_while_its_node_is_alive),
