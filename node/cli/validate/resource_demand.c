@@ -18,6 +18,7 @@ static void add_member(struct demand_nodes *nodes, const struct control_member *
     const struct labels *labels = &member->labels;
     const struct resources *capacity = &member->capacity;
     *APPEND(nodes->members, nodes->count, nodes->capacity) = (struct control_member){
+        .node = member->node,
         .name = arena_text(arena, bytes_of_text(member->name)),
         .self = member->self,
         .is_worker = member->is_worker,

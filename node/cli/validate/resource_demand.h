@@ -10,7 +10,7 @@
 
 struct demand_nodes { // cache of the fleet's nodes; starts zeroed, filled on first use
     struct control_member
-        *members; // owned; only name, self, is_worker, features, labels and capacity are set
+        *members; // owned; only node, name, self, is_worker, features, labels and capacity are set
     size_t count, capacity;
     struct arena arena; // memory that `members` points into
     bool is_loaded;

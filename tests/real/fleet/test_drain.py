@@ -50,7 +50,8 @@ class Drain(fleet_case.FleetCase):
     def test_a_retry_waits_for_no_node_that_has_left(self):
         nas = self.fleet.first_node("nas")
         devices = [self.fleet.join(name, nas) for name in ("retired", "stolen")]
-        nas.add("work", "--spread", "all", "--shell", "test $KATYDID_NODE = nas")
+        fixed = pathlib.Path(self.fleet.path("fixed"))
+        nas.add("work", "--spread", "all", "--shell", f"test -e {fixed}")
         fleet.wait_until(lambda: all(list(device.ask("jobs")) for device in devices), 60, "the job has arrived")
         devices[0].run("drain")
         nas.run("run", "work", "--wait", status=fleet.FAILED)
@@ -58,7 +59,9 @@ class Drain(fleet_case.FleetCase):
         nas.run("expel", "stolen")
         fleet.wait_until(lambda: "no longer in the fleet" in nas.run("retry", "work", "--on", "retired", status=fleet.FAILED).stderr,
                          30, "nas knows that the node has left")
-        self.assertIn("katydid run work", nas.run("retry", "work", status=fleet.FAILED).stderr)
+        fixed.touch()
+        self.assertIn("retrying work on nas", nas.run("retry", "work").stdout)
+        fleet.wait_until(lambda: "katydid run work" in nas.run("retry", "work", status=fleet.FAILED).stderr, 30, "nas has succeeded")
 
     def test_a_retry_leaves_out_a_drained_node_that_is_offline(self):
         nas = self.fleet.first_node("nas")
