@@ -31,9 +31,8 @@ void file_warnings_print(const struct definition *before, const struct definitio
                 "those that should run",
                 job->name, path);
         else if (!watches(before, path))
-            print_notice(
-                "%s: files that are already in %s start no run, except those that came while the path "
-                "was wrong; `katydid runs %s` shows which have run",
-                job->name, path, job->name);
+            print_notice("%s: files that are already in %s start no run, unless they came during a typo that "
+                         "this edit corrects; `katydid runs %s` shows which have run",
+                         job->name, path, job->name);
     }
 }

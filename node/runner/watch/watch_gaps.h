@@ -24,8 +24,8 @@ void watch_gaps_open(struct watch_gaps *gaps, const struct watch_state *state, i
 void watch_gaps_close(struct watch_gaps *gaps, const struct watch_state *state);
 // Returns the Unix time at which the gap began, or `wall_ms` if none is known.
 int64_t watch_gaps_start_ms(const struct watch_gaps *gaps, const struct watch_state *state, int64_t wall_ms);
-// Closes the job's gaps for all paths. Call when it leaves this node: the next one may handle the same files
-// on a network share.
+// Closes the job's gaps for all paths. Call when it handles files elsewhere, which may be the same: on
+// another node through a network share, or under a new path of the same folder.
 void watch_gaps_forget_job(struct watch_gaps *gaps, const struct watch_state *state);
 
 #endif

@@ -152,18 +152,22 @@ static struct watchers_item *find_unused(const struct watchers *watchers, const 
     return NULL;
 }
 
-// Returns the Unix time since which the job has tried in vain to watch a path that definition `id` replaces,
-// or `wall_ms`. Such a path was probably mistyped, and its successor makes up for that time.
+// Returns the Unix time since which the job has tried in vain to watch all the paths that definition `id`
+// replaces, or `wall_ms`. They were probably mistyped, and their successors make up for that time.
 static int64_t find_vain_start_ms(const struct watchers *watchers, const struct definition *definition,
                                   const struct hash *id, int64_t wall_ms)
 {
+    int64_t start_ms = wall_ms;
     for (size_t i = 0; i < watchers->count; i++) {
         const struct watchers_item *item = watchers->items[i];
-        if (is_of_job(item, definition) && !hash_equal(&item->definition, id) &&
-            hash_is_zero(&item->dropped_by) && wall_ms - item->vain_since_ms < WATCH_GAPS_KEEP_MS)
-            return item->vain_since_ms;
+        if (!is_of_job(item, definition) || hash_equal(&item->definition, id) ||
+            !hash_is_zero(&item->dropped_by))
+            continue;
+        if (wall_ms - item->vain_since_ms >= WATCH_GAPS_KEEP_MS)
+            return wall_ms;
+        start_ms = MIN_OF(start_ms, item->vain_since_ms);
     }
-    return wall_ms;
+    return start_ms;
 }
 
 static struct watchers_item *add_new(struct watchers *watchers, const struct definition *definition,
@@ -173,6 +177,8 @@ static struct watchers_item *add_new(struct watchers *watchers, const struct def
     struct watch_state *state = &item->state;
     const char *pattern = definition->triggers[trigger].name;
     int64_t wall_ms = MAX_OF(clock_wall_ms(), (int64_t)NEW_TRIGGER_PAST_MS + 1); // keeps since_ms above 0
+    const int64_t vain_ms =
+        find_vain_start_ms(watchers, definition, id, wall_ms); // before the item has a job
     name_join_job(definition->namespace_name, definition->name, state->job);
     state->incarnation = definition->incarnation;
     state->path = base_copy_text(definition->triggers[trigger].path);
@@ -181,8 +187,9 @@ static struct watchers_item *add_new(struct watchers *watchers, const struct def
     state->since_ms =
         MAX_OF(MIN_OF(stamp_wall_ms(definition->stamp), wall_ms), wall_ms - NEW_TRIGGER_PAST_MS);
     state->since_ms = MIN_OF(state->since_ms, watch_gaps_start_ms(&watchers->gaps, state, wall_ms));
-    state->since_ms = MIN_OF(state->since_ms, find_vain_start_ms(watchers, definition, id, wall_ms));
+    state->since_ms = MIN_OF(state->since_ms, vain_ms);
     item->vain_since_ms = state->since_ms;
+    item->may_fill_gap = definition->version > 1;
     return item;
 }
 
@@ -561,6 +568,10 @@ static bool handle_report(struct watchers *watchers, struct watchers_item *item,
     if (item->lacks_share || watchers_share_is_full(watchers, item)) // this watcher takes them for known
         leave_out_new(item, &files);
     item->write_error = watch_state_add(&item->state, &files, item->wanted);
+    if (item->may_fill_gap && item->state.pending_count) { // the old path may lead to the same files
+        item->may_fill_gap = false;
+        watch_gaps_forget_job(&watchers->gaps, &item->state);
+    }
     if (!item->write_error && !item->is_receiving && !item->lacks_share)
         item->write_error = watch_state_end_baseline(&item->state);
     if (!item->state.log.is_syncing)

@@ -71,6 +71,7 @@ struct watchers_item { // one file trigger of one job
 
     int64_t
         vain_since_ms; // the state's first since_ms, until the path is found or the runner restarts; then 0
+    bool may_fill_gap; // an edit has brought the path, and no file there has changed yet
 
     uint64_t batched_ms;  // when the latest batch was made, or 0
     uint64_t returned_ms; // no batch is made before this time, after returned batches or a write error

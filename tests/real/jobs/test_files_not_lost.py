@@ -1,6 +1,7 @@
 # test_files_not_lost.py - file triggers lose no change to a stop, crash, edit, pause, full queue or large folder.
 import contextlib
 import glob
+import json
 import os
 import pathlib
 import time
@@ -148,6 +149,23 @@ class FilesNotLost(fleet_case.FleetCase):
         self.write("early")
         self.assertIn("start no run", self.one.run("set", "ingest", "--file", self.folder).stderr)
         self.expect("early")
+
+    def test_a_folder_that_moves_and_returns_repeats_no_file(self):
+        def watch(path):
+            job = {"file": [{"path": path}, {"path": f"{path}.later"}], "node": "one", "user": fleet.LOGIN,
+                   "shell": f'echo "$KATYDID_FILE" >> {self.seen}'}
+            self.one.run("apply", "-", stdin=json.dumps({"katydid": 1, "jobs": {"ingest": job}}))
+        watch(self.folder)
+        self.write("1")
+        self.expect("1")
+        home = self.folder
+        for count, path in enumerate((self.fleet.path("moved"), home), 2):
+            self.wait_idle()
+            os.rename(self.folder, path)
+            self.folder = path
+            watch(path)
+            self.write(str(count))
+            self.expect(*"123"[:count])
 
     def test_a_corrected_pattern_repeats_no_file(self):
         self.add("--file-match", "*.csv")
