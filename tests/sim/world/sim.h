@@ -70,6 +70,7 @@ struct sim {
     // text.
     void (*wiretap)(const struct sim_node *to, struct bytes data);
     struct sim_witness *witness; // borrowed, or NULL (sim_runner.h)
+    bool has_forged_claims;      // only then may a query of the store exceed its work limit
 };
 
 // Creates a simulation with `node_count` machines that belong to one fleet and are powered off.

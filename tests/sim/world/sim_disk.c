@@ -217,9 +217,11 @@ static void answer(struct sim_disk *disk, const struct effect_query *query)
     }
     int outcome = query ? lookup_query(&disk->database, query, &sink, &more)
                         : lookup_load(&disk->database, sim_node_wall_ms(disk->node), &sink, &more);
-    assert(outcome == 0);
-    notify_core(disk, (struct event){.kind = EVENT_ROWS_DONE,
-                                     .is.rows_done = {.query = listener.query, .more = more}});
+    const bool is_too_costly = query ? outcome == STORE_TOO_COSTLY : more;
+    assert(is_too_costly ? disk->node->sim->has_forged_claims : outcome == 0);
+    notify_core(disk, (struct event){
+                          .kind = EVENT_ROWS_DONE,
+                          .is.rows_done = {.query = listener.query, .failed = outcome != 0, .more = more}});
 }
 
 static void start_batch(struct sim_disk *disk)

@@ -76,6 +76,7 @@ void sim_malicious_claim(struct sim_node *attacker, const struct sim_node *to,
                          const struct ledger_claim *claim)
 {
     struct ledger_claim made = *claim;
+    attacker->sim->has_forged_claims = true;
     struct buffer body = {0};
     made.attempt = MAX_OF(claim->attempt, 1u);
     made.count = MAX_OF(claim->count, 1u);
