@@ -328,8 +328,9 @@ void takeover_recheck(struct takeovers *takeovers);
 
 // --- due times without a final outcome (takeover.c) ---
 
-// Lists the job's due times that are claimed but have no final outcome, as time ranges of consecutive due
-// times. Returns the number of ranges. If they do not all fit, the last range is extended to cover the rest.
+// Lists the job's due times that are claimed but have no final outcome, as time ranges of close, consecutive
+// due times. Returns the number of ranges. If they do not all fit, the last range is extended to cover the
+// rest.
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
                           struct message_range out[MESSAGE_RANGE_MAX]);
 // Returns true if the due time has no final outcome: it is claimed without a result, is running here, or may

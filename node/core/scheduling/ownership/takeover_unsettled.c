@@ -5,6 +5,8 @@
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/ledger/run_outcome.h"
 
+enum { GAP_MS = 60 * 1000 }; // open due times that are further apart get separate ranges, while many are free
+
 bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
@@ -31,6 +33,9 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
         if (run_kind_of_key(&due->key) != RUN_CALENDAR)
             continue;
         bool is_open = takeover_is_unsettled(takeovers, job, due);
+        // The table lacks the runs that were evicted or never arrived, and a reply would bring all of those.
+        if (is_adjacent && count < MESSAGE_RANGE_MAX / 2 && due->key.due_ms > out[count - 1].last_ms + GAP_MS)
+            is_adjacent = false;
         if (is_open && !is_adjacent && count < MESSAGE_RANGE_MAX)
             out[count++].first_ms = due->key.due_ms;
         if (is_open) {

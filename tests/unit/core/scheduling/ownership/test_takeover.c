@@ -521,6 +521,25 @@ static void reply_omits_claims_that_the_requester_already_has(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
+// The runs in between have been evicted, or have happened while this node was no replica.
+static void request_asks_about_no_history_between_distant_open_runs(void **state)
+{
+    (void)state;
+    const int64_t old_ms = SUPPORT_WALL_MS - 600 * MINUTE_MS;
+    const int64_t dues_ms[] = {old_ms, old_ms + 10000, SUPPORT_WALL_MS};
+    struct message_range open[MESSAGE_RANGE_MAX];
+    for (size_t i = 0; i < COUNT_OF(dues_ms); i++)
+        (void)support_core_claim(core, job, dues_ms[i], &other);
+    assert_int_equal(takeover_find_open(&core->takeovers, job, open), 2);
+    assert_int_equal(open[0].last_ms, dues_ms[1]);
+    assert_int_equal(open[1].first_ms, dues_ms[2]);
+    for (int64_t i = 1; i <= 40; i++)
+        (void)support_core_claim(core, job, old_ms + i * 10 * MINUTE_MS, &other);
+    const size_t count = takeover_find_open(&core->takeovers, job, open);
+    assert_in_range(count, 2, MESSAGE_RANGE_MAX - 1);
+    assert_int_equal(open[count - 1].last_ms, dues_ms[2]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -536,6 +555,7 @@ int main(void)
         TEST(newly_learned_open_claims_cause_another_round),
         TEST(a_promise_is_durable_before_it_is_given),
         TEST(reply_lists_local_runs),
+        TEST(request_asks_about_no_history_between_distant_open_runs),
         TEST(a_lower_epoch_is_refused_at_once),
         TEST(request_for_unknown_incarnation_waits_for_the_definition),
         TEST(a_job_whose_records_do_not_fit_is_not_answered),
