@@ -177,7 +177,8 @@ static bool has_failed(const struct control_run *row)
 // alert is about.
 static bool scan_row(struct findings *found, const struct alert *alert, const struct control_run *row)
 {
-    bool is_match = !found->failed.status && row->status == alert->status &&
+    bool is_match = !found->failed.status &&
+                    (alert->status == ALERT_BAD_VERSION ? has_failed(row) : row->status == alert->status) &&
                     row->due_ms <= alert->bad_ms + (control_run_is_calendar(row) ? 0 : CLAIM_MS);
     if (is_match)
         found->failed = copy_row(found, row);
@@ -277,6 +278,17 @@ static void format_job_alert(struct client *client, const struct alert *alert, c
         add_line(message, "katydid runs %s", name);
         return;
     }
+    if (alert->status == ALERT_BAD_VERSION) {
+        set_title(message, "%sa new version of %s has failed", alert->kind == ALERT_REMINDER ? "still: " : "",
+                  name);
+        if (found->problem[0] || row->status)
+            add_line(message, "%s", reason_text(found->problem[0] ? found->problem : row->reason).text);
+        if (row->output_bytes && message->has_logs)
+            add_tail(client, found->job, &row->run, message);
+        buffer_add_u8(&message->text, '\n');
+        add_line(message, "katydid show %s", name);
+        return;
+    }
     if (alert->status == ALERT_OVERDUE) {
         set_title(message, "%s%s is overdue", alert->kind == ALERT_REMINDER ? "still: " : "", name);
         add_line(message, "%s",
@@ -342,7 +354,8 @@ static int write_job_alert(struct client *client, const struct alert *alert, str
     if (status == COMMAND_DONE && found.job[0]) {
         snprintf(message->subject, sizeof message->subject, "%s", name_short_job(found.job));
         if (alert->kind != ALERT_RECOVERED &&
-            (alert->status == ALERT_OVERDUE || (alert->status == LEDGER_BLOCKED && !found.problem[0])))
+            (alert->status == ALERT_OVERDUE || alert->status == ALERT_BAD_VERSION ||
+             (alert->status == LEDGER_BLOCKED && !found.problem[0])))
             find_problem(client, &found);
         find_rows(client, alert, &found);
         format_job_alert(client, alert, &found, message);

@@ -73,6 +73,19 @@ class Releases(fleet_case.FleetCase):
         self.assertEqual([(each["name"], each["rollout"]["state"]) for each in (failed, good)], [("app", "rejected"), ("app", "succeeded")])
         self.expect(state="succeeded", summary="v7 on 2", fallback_version=6)
 
+    def test_a_rejected_version_alerts_with_the_output_of_its_check(self):
+        sent, hook = pathlib.Path(self.fleet.path("sent")), pathlib.Path(self.fleet.path("hook"))
+        sent.touch()
+        hook.write_text(f'#!/bin/sh\necho "$1: $(cat)" >>{sent}\n')
+        hook.chmod(0o700)
+        self.hub.run("notify", "add", "hook", f"exec:{hook}", "--no-test", "--after", "1h")
+        self.hub.add("app", "--restart", "always", "--rolling", "1", "--wait", "--", "sleep", "600")
+        self.hub.run("set", "app", "--check", "echo no database; false", "--check-within", "1s", "--wait", status=FAILED)
+        fleet.wait_until(lambda: "(fleet " in sent.read_text(), 60, "the alert arrives")
+        self.assertRegex(sent.read_text(), r"\| check: no database")
+        self.hub.run("revert", "app", "--wait")
+        fleet.wait_until(lambda: "app has recovered" in sent.read_text(), 60, "the recovery arrives")
+
     def test_wait_gives_a_new_node_time_to_appear(self):
         pi = self.fleet.join("pi", self.hub, start=False)
         words = self.hub.command("add", "app", *fleet.USER, "--restart", "always", "--node", "pi", "--wait", "--", "sleep", "600")

@@ -190,9 +190,12 @@ static enum alert_kind next_when_failing(const struct alert_history *history, co
         return 0;
     if (!state->is_bad && !is_flapping(history, state, UNDAMPED_COUNT + 1, wall_ms))
         return ALERT_RECOVERED;
-    if (open_alert->status <= ALERT_OVERDUE && state->status >= LEDGER_TIMEOUT &&
-        state->bad_ms >= open_alert->bad_ms)
-        return ALERT_FAILING; // alert again: the job used to miss its starts, and now it starts but fails
+    if ((open_alert->status <= ALERT_OVERDUE || open_alert->status == ALERT_BAD_VERSION) &&
+        state->status >= LEDGER_TIMEOUT && state->bad_ms >= open_alert->bad_ms)
+        return ALERT_FAILING; // alert again: the first alert was not about a failing command
+    if (state->status == ALERT_BAD_VERSION && open_alert->bad_ms < state->release_ms &&
+        state->release_ms <= state->bad_ms)
+        return ALERT_FAILING; // the edit that was to mend the job has failed
     return wall_ms - history->delivered.at_ms >= ALERT_REMINDER_MS ? ALERT_REMINDER : 0;
 }
 

@@ -38,6 +38,8 @@ enum {
 
 // The status in an alert about a job that is overdue. A skipped run is never a failure otherwise.
 #define ALERT_OVERDUE LEDGER_SKIPPED
+// Likewise for a job whose new version has failed, although the last good one may run well
+#define ALERT_BAD_VERSION LEDGER_CANCELLED
 
 enum alert_kind { ALERT_FAILING = 1, ALERT_REMINDER, ALERT_RECOVERED, ALERT_TRANSIENT };
 
@@ -82,6 +84,7 @@ struct alert_state { // the current health of a job or node
     enum ledger_status status; // status of the job's failure, or LEDGER_OPEN if this is the state of a node
     int64_t bad_ms;            // wall time of the latest failure, or 0 if none is known
     int64_t good_ms;           // failures up to this wall time are resolved
+    int64_t release_ms;        // wall time of the job's last edit that is rolled out, or 0
     // For a node that is online again: due time of the last run that its jobs missed, if no alert covers that
     // yet
     int64_t missed_ms;

@@ -6,6 +6,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/services.h"
+#include "node/core/jobs/job/task_nodes.h"
 #include "node/ledger/ensure_cause.h"
 #include "node/ledger/service_digest.h"
 #include "proto/reason/reason.h"
@@ -244,6 +245,16 @@ static bool has_committed_release(const struct job_rollout *rollout)
         return true;
     return hash_equal(&rollout->good, &rollout->current.digest) &&
            rollout->record.outcome != ROLLOUT_REJECTED;
+}
+
+bool rollout_has_failed_node(const struct jobs *jobs, const struct job *job)
+{
+    const struct rollout_record *record = &job->rollout->record;
+    for (size_t i = 0; i < record->count; i++)
+        if (record->members[i].phase == ROLLOUT_FAILED &&
+            task_nodes_is_current(jobs, job, &record->members[i].node))
+            return true;
+    return false;
 }
 
 bool rollout_has_turn(const struct jobs *jobs, const struct job *job)

@@ -98,6 +98,8 @@ struct rollout_message rollout_describe(const struct job *job, enum rollout_mess
 
 // The following need job->rollout.
 bool rollout_is_staged(const struct job *job); // a peer says when it is this node's turn
+// Returns true if the record has a failure of the current version on a node that the job still selects.
+bool rollout_has_failed_node(const struct jobs *jobs, const struct job *job);
 // Returns true if this node is to switch to the current version, or has.
 bool rollout_has_turn(const struct jobs *jobs, const struct job *job);
 // Returns the version for a start on this node: `current`, `fallback`, or NULL if none may start.

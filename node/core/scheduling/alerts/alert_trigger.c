@@ -12,6 +12,7 @@
 #include "node/core/jobs/job/alert_policy.h"
 #include "node/core/jobs/job/blackout_state.h"
 #include "node/core/jobs/job/job_health.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/open_occurrences.h"
 #include "node/core/scheduling/alerts/health_report.h"
@@ -225,6 +226,27 @@ static void set_job_state(struct subject *subject, const struct job *job)
         state->good_ms = MAX_OF(health->good_ms, health->since_ms);
 }
 
+// Adds what the job's rollout record says. A failed version is no passing obstacle, so its alert does not
+// wait. Only the success of a release ends it: runs of the last good version do not, and a `revert` starts
+// none.
+static void add_rollout(const struct scan *scan, struct subject *subject)
+{
+    const struct job_rollout *rollout = subject->job->rollout;
+    struct alert_state *state = &subject->state;
+    const bool has_failed = rollout_has_failed_node(scan->schedule->jobs, subject->job),
+               is_reported = subject->history.last.status == ALERT_BAD_VERSION;
+    state->release_ms = stamp_wall_ms(rollout->current.release);
+    // Without a fallback, further failures are those of the same version.
+    if (state->is_bad && has_failed &&
+        (state->status == LEDGER_BLOCKED || (is_reported && !rollout->names_fallback)))
+        state->status = ALERT_BAD_VERSION;
+    if (rollout->record.outcome == ROLLOUT_SUCCEEDED)
+        state->good_ms =
+            is_reported && !has_failed ? LIMIT_WALL_MS_MAX : MAX_OF(state->good_ms, state->release_ms);
+    else if (rollout->names_fallback)
+        state->good_ms = 0;
+}
+
 // An alert about a batch stands for all tasks that were submitted before it, and fail within a day.
 static void add_chunk(struct scan *scan, const struct job *job, const struct health_summary *summary)
 {
@@ -264,6 +286,9 @@ static void add_jobs(struct scan *scan)
         subject->job = job;
         set_job_state(subject, job);
     }
+    for (size_t i = 0; i < scan->count; i++)
+        if (scan->subjects[i].job && scan->subjects[i].job->rollout)
+            add_rollout(scan, &scan->subjects[i]);
 }
 
 // Records whether a node is offline, for use in alerts. Nodes that left the fleet, were expelled, were

@@ -192,6 +192,7 @@ static void review_problem(struct schedule *schedule, struct job *job, const str
         delay_ms = 0;
     } else if (is_awaited && step == PLAN_STOP) {
         reason = explain_node(schedule, job, REASON_RELEASE_HALTED, &examples[PLAN_FAILED]);
+        delay_ms = 0;
     } else if (is_awaited && !has_majority) {
         reason = reason_make(REASON_RELEASE_NO_MAJORITY, rollout->current.number);
     } else if ((is_awaited || (is_open && rollout->names_fallback)) && step == PLAN_AWAIT_SILENT) {

@@ -2,6 +2,8 @@
 // nodes.
 #include <string.h>
 
+#include "crdt/hlc_stamp.h"
+#include "node/core/jobs/job/alert_policy.h"
 #include "tests/sim/world/scenario.h"
 
 enum { PEER_COUNT = 3, NODE_COUNT = 7 };
@@ -32,7 +34,7 @@ struct world {
 static void release(struct world *world, const char *work)
 {
     world->job.work[0] = work;
-    world->job.release++;
+    world->job.release = MAX_OF(world->job.release + 1, stamp_of_wall_ms(sim_wall_ms(world->sim)));
     world->job.fallback = world->old;
     scenario_define(world->sim->nodes[0], &world->job);
     world->new = sim_jobs_find(world->sim, "app")->definition;
@@ -376,6 +378,60 @@ static void an_earlier_failure_does_not_hide_a_silent_canary(void **state)
     scenario_end(world.sim);
 }
 
+static void a_halted_rollout_is_reported_at_once(void **state)
+{
+    (void)state;
+    struct world world = begin(12, SERVICE);
+    enum reason_code code = REASON_NONE;
+    world.old = (struct hash){{0}};
+    release(&world, BAD);
+    await_canary(&world);
+    sim_run(world.sim, 8000);
+    scenario_request(world.sim->nodes[1],
+                     &(struct control_request){.kind = CONTROL_JOBS, .job = "", .run = ""}, collect_problem,
+                     &code);
+    assert_int_equal(code, REASON_RELEASE_HALTED);
+    scenario_end(world.sim);
+}
+
+// Runs for three minutes, and checks the kinds of all alerts so far: F(ailing), S(till), R(ecovered),
+// T(ransient).
+static void expect_alerts(const struct world *world, const char *expected)
+{
+    char letters[16] = "";
+    struct alert alert;
+    sim_run(world->sim, MINUTES(3));
+    for (size_t i = 0, count = 0; i < world->sim->check->start_count && count + 1 < sizeof letters; i++)
+        if (strcmp(world->sim->check->starts[i].job, "main/phone") == 0 &&
+            alert_decode(&world->sim->check->starts[i].cause, &alert))
+            letters[count++] = " FSRT"[alert.kind];
+    assert_string_equal(letters, expected);
+}
+
+static void each_bad_version_alerts_at_once_and_only_a_good_one_ends_that(void **state)
+{
+    (void)state;
+    static const struct definition_trigger OF_JOBS = {
+        .kind = DEFINITION_ALERT, .changes = DEFINITION_OF_JOBS, .delay_ms = MINUTES(10)};
+    struct sim_job jobs[] = {SERVICE, SERVICE, SETUP};
+    jobs[1].spread = DEFINITION_SPREAD_ONE;
+    jobs[2].rolls_back = true;
+    for (size_t i = 0; i < COUNT_OF(jobs); i++) {
+        struct world world = begin(20 + i, jobs[i]);
+        const char *bad = jobs[i].rolls_back ? "exit=1" : BAD;
+        scenario_define(world.sim->nodes[0], &(struct sim_job){.name = "phone", .waits = &OF_JOBS});
+        expect_alerts(&world, "");
+        release(&world, bad);
+        expect_alerts(&world, "F");
+        release(&world, bad);
+        expect_alerts(&world, "FF");
+        sim_run(world.sim, MINUTES(60));
+        release(&world, jobs[i].work[0]); // as `revert` does
+        expect_alerts(&world, "FFR");
+        scenario_end(world.sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -390,6 +446,8 @@ int main(void)
         cmocka_unit_test(a_service_that_moves_with_a_bad_version_takes_the_good_one_along),
         cmocka_unit_test(a_drained_canary_gives_up_its_place_and_a_silent_last_node_is_named),
         cmocka_unit_test(a_node_that_missed_the_last_good_version_catches_up_with_the_next),
+        cmocka_unit_test(each_bad_version_alerts_at_once_and_only_a_good_one_ends_that),
+        cmocka_unit_test(a_halted_rollout_is_reported_at_once),
         cmocka_unit_test(no_fault_widens_the_first_stage),
         cmocka_unit_test(a_release_that_every_node_holds_back_is_reported_after_an_hour),
         cmocka_unit_test(neither_a_fix_nor_a_rejection_exceeds_the_stage),
