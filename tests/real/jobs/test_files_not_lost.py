@@ -73,6 +73,22 @@ class FilesNotLost(fleet_case.FleetCase):
         self.write(name)
         fleet.wait_until(lambda: self.state() != before, 30, "the change is on disk")
 
+    def test_a_later_file_does_not_make_up_for_one_whose_command_did_not_start(self):
+        program = pathlib.Path(self.fleet.path("program"))
+        self.one.add("ingest", "--file", self.folder, "--quiet-for", "100ms", "--node", "one", "--", str(program))
+        self.wait_watched()
+        self.write("first")
+        failed, = fleet.wait_until(lambda: [row for row in self.one.runs("ingest") if row["outcome"] == "failed"], 30, "the run fails")
+        program.write_text(f'#!/bin/sh\necho "$KATYDID_FILE" >> {self.seen}\n', encoding="utf-8")
+        program.chmod(0o755)
+        self.write("second")
+        self.expect("second")
+        self.wait_idle()
+        self.assertIn("--dropped", self.one.run("status", status=fleet.FAILED).stdout)
+        self.one.run("retry", failed["run"], "--wait")
+        self.expect("first", "second")
+        fleet.wait_until(lambda: self.one.run("status", status=None).returncode == 0, 30, "the report ends")
+
     def test_cancel_covers_earlier_changes_only(self):
         started = self.fleet.path("started")
         self.add(before=f"touch {started}; {self.until_gate}")

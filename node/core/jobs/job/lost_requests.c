@@ -183,6 +183,15 @@ static bool is_of_request(const struct jobs *jobs, const struct job *job, const 
            (root.time_ms && !ledger_root_is_calendar(&root) && hash_equal(&root.cause, &key.cause));
 }
 
+// Returns true if a file trigger has caused the attempt, and its files get no further run
+// (triggers/file_trigger.c).
+static bool ends_files(const struct jobs *jobs, const struct job *job, const struct event_row *row)
+{
+    const struct attempts_key key = attempts_key_of(row_occurrence(row), 0);
+    return (row_status(row) == LEDGER_FAILED || row_status(row) == LEDGER_LOST) &&
+           row->kind == EVENT_ROW_RESULT && run_version_trigger_kind(jobs, job, &key) == DEFINITION_FILE;
+}
+
 static bool is_of_per_node_step(const struct jobs *jobs, const struct job *job, const struct event_row *row)
 {
     const struct attempts_key key = attempts_key_of(row_occurrence(row), 0);
@@ -266,7 +275,8 @@ void lost_add_row(struct jobs *jobs, const struct event_row *row)
     switch (run_kind_of(row_occurrence(row))) {
     case RUN_EVENT: // another record of the run may have arrived earlier, and have a better outcome
         if (is_drop(jobs, job, row) &&
-            (is_of_request(jobs, job, row) || is_of_unmatched_step(jobs, job, row)) &&
+            (is_of_request(jobs, job, row) || ends_files(jobs, job, row) ||
+             is_of_unmatched_step(jobs, job, row)) &&
             add(jobs, job, request))
             disk_read_start(
                 jobs->self,

@@ -1,4 +1,5 @@
-// lost_requests.h - the events, webhook requests and stream lines that a job has dropped, for `status`.
+// lost_requests.h - the events, webhook requests, stream lines and files that a job has dropped, for
+// `status`.
 //
 // A request is dropped if its run ended without a completed command, and no policy or cancellation asked for
 // that. Unlike a missed due time, it is not made up for by a later run. It is reported until it is retried or
