@@ -86,6 +86,11 @@ class Releases(fleet_case.FleetCase):
         self.hub.run("revert", "app", "--wait")
         fleet.wait_until(lambda: "app has recovered" in sent.read_text(), 60, "the recovery arrives")
 
+    def test_renaming_a_service_warns_before_it_is_confirmed(self):
+        text = "katydid: 1\njobs:\n  %s: {restart: always, rolling: 1, user: " + fleet.LOGIN + ", run: [sleep, '600']}\n"
+        self.hub.run("apply", "-", stdin=text % "app")
+        self.assertIn("pruning app stops it", self.hub.run("apply", "-", "--prune", stdin=text % "web", status=FAILED).stderr)
+
     def test_wait_gives_a_new_node_time_to_appear(self):
         pi = self.fleet.join("pi", self.hub, start=False)
         words = self.hub.command("add", "app", *fleet.USER, "--restart", "always", "--node", "pi", "--wait", "--", "sleep", "600")

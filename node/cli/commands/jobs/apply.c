@@ -344,6 +344,7 @@ static int plan_removal(void *context, const struct job_view *view)
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     RETURN_IF_ERROR(chain_edits_check(&plan->session, view, NULL));
     file_warnings_print(definition, NULL);
+    rollout_view_notice_pruned(view);
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
     step->was_service = definition_is_service(definition);

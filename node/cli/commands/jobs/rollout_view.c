@@ -99,6 +99,14 @@ void rollout_view_notice_rejected(const struct job_view *view)
                      name, name, name);
 }
 
+void rollout_view_notice_pruned(const struct job_view *view)
+{
+    if (definition_is_service(&view->signed_.definition))
+        print_notice(
+            "pruning %s stops it on all its nodes at once; under a new name, it has no version to go back to",
+            name_short_job(view->job));
+}
+
 // ---- --wait ----
 
 int rollout_view_check_options(const struct command_line *line, const struct definition *definition)

@@ -7,6 +7,8 @@
 void rollout_view_print(const struct control_rollout *rollout); // the lines of `show`, if there is a rollout
 // Says how to go on if the job's release was rejected. For a command that leaves the job unchanged.
 void rollout_view_notice_rejected(const struct job_view *view);
+// Warns that pruning a service is no rollout, since the job may only have been renamed.
+void rollout_view_notice_pruned(const struct job_view *view);
 
 // Fails if --wait or --again is given for a job that has no releases.
 int rollout_view_check_options(const struct command_line *line,
