@@ -14,6 +14,7 @@
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/hash_index.h"
 
 #define MODULE late_claims
 
@@ -114,9 +115,10 @@ static void apply_outcome(const struct disk_read *read, const struct event_row *
 }
 
 // Reads the results and skip records of the table's unfinished occurrences, with one query for each range
-// of consecutive due times.
+// of consecutive due times, and one for each cause.
 static void read_outcomes(struct ingest *ingest, struct job *job)
 {
+    CLEANUP(hash_index_deinit) struct hash_index causes = {0};
     struct effect_query range = {.kind = EFFECT_QUERY_DUE, .job = job->name};
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
@@ -124,8 +126,12 @@ static void read_outcomes(struct ingest *ingest, struct job *job)
         if (run_kind_of_key(&due->key) != RUN_CALENDAR) {
             struct effect_query query = {
                 .kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = due->key.cause};
-            if (is_open && !(i && hash_equal(&due[-1].key.cause, &due->key.cause)))
-                disk_read_start(ingest->self, &query, (struct disk_read){apply_outcome, .context = ingest});
+            const uint64_t key = bytes_load(due->key.cause.b, sizeof key);
+            const size_t asked = hash_index_get(&causes, key);
+            if (!is_open || (asked && hash_equal(&job->attempts.items[asked - 1].key.cause, &due->key.cause)))
+                continue;
+            hash_index_put(&causes, key, i + 1);
+            disk_read_start(ingest->self, &query, (struct disk_read){apply_outcome, .context = ingest});
         } else if (is_open) {
             range.since_ms = range.since_ms ? range.since_ms : due->key.due_ms;
             range.until_ms = due->key.due_ms;
