@@ -190,7 +190,7 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
     if (is_overtaken(schedule, job, pending))
         return true;
     if (jobs_definition(schedule->jobs, job)->busy != DEFINITION_BUSY_REPLACE ||
-        schedule_is_admitted(job, pending))
+        schedule_is_admitted(job, pending) || run_kind_of_key(&pending->key) == RUN_BACKFILL)
         return false;
     const uint32_t parallel_count = definition_parallel_count(jobs_definition(schedule->jobs, job));
     const size_t pile_count = parallel_count + CONCURRENCY_PILE_COUNT;

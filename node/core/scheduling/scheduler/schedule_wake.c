@@ -124,10 +124,11 @@ bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
 static bool is_preceded(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)
 {
-    for (size_t i = 0; i < job->pending.count && job->pending.items[i].start_ms <= schedule->self->wall_ms;
-         i++)
-        if (run_kind_of_key(&job->pending.items[i].key) != RUN_BACKFILL)
-            return run_kind_of_key(&pending->key) == RUN_BACKFILL;
+    // From the end, where the regular attempts usually are
+    for (size_t i = job->pending.count; run_kind_of_key(&pending->key) == RUN_BACKFILL && i-- > 0;)
+        if (job->pending.items[i].start_ms <= schedule->self->wall_ms &&
+            run_kind_of_key(&job->pending.items[i].key) != RUN_BACKFILL)
+            return true;
     return false;
 }
 
@@ -211,9 +212,11 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
     if (pending->progress.caused_ms && delivery_runs_are_awaited(schedule, job))
         return false;
     const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
-    return (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending)) &&
-           !follows_vote(job, pending) && !follows_cause(schedule, job, pending) &&
-           count_active(schedule, job, false, limit) < limit;
+    // Each test scans the job's attempts until it finds an obstacle, so the likely obstacles come first.
+    return job->run_count + job->pending.queued_count < (job->spec.fanout_kind ? UINT32_MAX : limit) &&
+           !follows_cause(schedule, job, pending) && !follows_vote(job, pending) &&
+           count_active(schedule, job, false, limit) < limit &&
+           (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending));
 }
 
 int64_t schedule_ready_ms(const struct schedule *schedule, const struct job *job,
