@@ -47,6 +47,9 @@ const struct share_table SHARE_ALERTS =
 const struct share_table SHARE_BACKLOG = // the store's size sets its budget
     TABLE(0, 0, "the disk for waiting runs and history that cannot be pruned yet",
           "wait, cancel some, or raise `agent --store-size`");
+const struct share_table SHARE_BACKFILLS =
+    TABLE(2000, 0, "waiting backfill runs",
+          "wait for them or cancel them, then repeat this backfill with --missing");
 const struct share_table SHARE_AUDIT = // the store sets its budget
     TABLE(0, 0, "the history of changes",
           "check `katydid history`, then replace the key or raise `agent --store-size` on each peer");

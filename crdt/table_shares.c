@@ -203,6 +203,12 @@ void table_shares_add_runs(struct table_shares *shares, const struct authority_l
                      (struct share_amount){.count = count});
 }
 
+void table_shares_add_backfill(struct table_shares *shares, const struct authority_log *log,
+                               const struct node_id *key, uint64_t count)
+{
+    table_shares_add_runs(shares, log, key, count * limit_of(log, key) / TABLE_SHARES_BACKFILL_PER_S);
+}
+
 bool table_shares_must_wait(const struct table_shares *shares, const struct authority_log *log,
                             const struct node_id *key, const struct definition *job)
 {

@@ -66,6 +66,17 @@ class Shares(fleet_case.FleetCase):
         self.node.run("rm", "lab/j0")
         self.assertNotIn("its share", self.status())
 
+    def test_backfills(self):
+        self.start()
+        since = "--from", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 900 * 86400))
+        for job in "lab/a", "lab/b":
+            self.node.add(job, "--daily", "12:00", "--", "sleep", "600")
+            self.node.run("run", job, *since, *self.guest)
+        self.assertIn("share of waiting backfill", self.node.run("run", "lab/a", *since, "--wait", *self.guest, status=fleet.FAILED).stderr)
+        self.expect("key guest", "waiting backfill runs")
+        self.node.run("run", "lab/a", *since)
+        fleet.wait_until(lambda: len(self.node.runs("lab/a")) > 1700, 60, "the owner's backfill is claimed")
+
     def test_triggers(self):
         self.start()
         node, guest = self.node, (*self.guest, *fleet.USER)

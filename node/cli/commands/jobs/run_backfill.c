@@ -28,6 +28,7 @@
 
 enum {
     RANGE_COUNT_MAX = 100, // one backfill may request at most this many separate ranges of due times
+    FIRST_CLAIM_MS = 2000, // for an owner that is online to accept or refuse a request
     LAST_CLAIM_MS = 5000,  // for a claim to become visible after its request has expired
 };
 
@@ -317,6 +318,7 @@ static int request_ranges(struct session *session, struct backfill *backfill, st
 
 struct progress {
     size_t ok_count, unsuccessful_count, open_count;
+    struct reason refusal; // of a whole request, or empty
 };
 
 static int add_progress(struct client *client, const char *job, const struct record_id *id,
@@ -326,14 +328,37 @@ static int add_progress(struct client *client, const char *job, const struct rec
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
         const struct control_run *row = &reply.is.run;
         const enum ledger_status status = run_status_of_reply(row);
-        if (!row->is_task && !row->is_duplicate && hash_equal(&row->cause, &id->hash))
-            ++*(status == LEDGER_OPEN ? &progress->open_count
-                : status == LEDGER_OK ? &progress->ok_count
-                                      : &progress->unsuccessful_count);
+        if (row->is_task || row->is_duplicate || !hash_equal(&row->cause, &id->hash))
+            continue;
+        if (row->trigger == OCCURRENCE_RUN_REQUEST && status != LEDGER_OPEN && !progress->refusal.packed[0])
+            reason_append(&progress->refusal, row->reason);
+        ++*(status == LEDGER_OPEN ? &progress->open_count
+            : status == LEDGER_OK ? &progress->ok_count
+                                  : &progress->unsuccessful_count);
     }
     progress->open_count += client->is_truncated; // the network process is restarting
     return client->is_truncated || client->end.exit_status == COMMAND_PARTIAL ? COMMAND_DONE
                                                                               : client_end(client);
+}
+
+// Waits until the owner has claimed all requests, but not beyond the Unix time `until_ms`. Fails if it has
+// refused one, whose due times then get no rows.
+static int await_claims(struct client *client, const struct backfill *backfill, int64_t until_ms)
+{
+    const uint64_t began_ms = clock_now_ms();
+    for (size_t i = 0; i < backfill->request_count && clock_wall_ms() < until_ms;) {
+        struct progress progress = {0};
+        RETURN_IF_ERROR(add_progress(client, backfill->job, &backfill->requests[i], &progress));
+        if (progress.refusal.packed[0])
+            return print_failure("%s backfill of %s was not started: %s",
+                                 backfill->request_count > 1 ? "a part of the" : "the",
+                                 name_short_job(backfill->job), reason_text(progress.refusal.packed).text);
+        if (progress.ok_count + progress.unsuccessful_count + progress.open_count)
+            i++;
+        else
+            changes_await(client, began_ms);
+    }
+    return COMMAND_DONE;
 }
 
 // Waits until `count` runs have ended, or none is open and the requests have expired. Fails unless all
@@ -393,6 +418,8 @@ static int request_backfill(const struct command_line *line, struct session *ses
     json_auto_t *ids = json_array();
     size_t count = 0;
     RETURN_IF_ERROR(request_ranges(session, backfill, request, ids, &count));
+    if (!session->is_printing)
+        RETURN_IF_ERROR(await_claims(&session->client, backfill, clock_wall_ms() + FIRST_CLAIM_MS));
     RESULT_SHOW(json_pack("{s:s, s:I, s:O, s:O*}", "name", job, "count", (json_int_t)count, "orders", ids,
                           "incomplete", backfill->has_steps ? backfill->incomplete : NULL),
                 count ? print_line("requested %s of %s, one after another; `katydid runs %s%s` shows them",
@@ -406,6 +433,7 @@ static int request_backfill(const struct command_line *line, struct session *ses
     }
     if (!command_line_has(line, "wait") && !command_line_has(line, "chain"))
         return backfill->has_obstacle ? COMMAND_FAILED : COMMAND_DONE;
+    RETURN_IF_ERROR(await_claims(&session->client, backfill, request->not_after_ms + LAST_CLAIM_MS));
     const int status =
         count ? wait_for_backfill(session, backfill, count, request->not_after_ms) : COMMAND_DONE;
     if (backfill->has_steps)

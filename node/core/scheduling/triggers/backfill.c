@@ -1,5 +1,6 @@
 #include "node/core/scheduling/triggers/backfill.h"
 
+#include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/calendar_trigger.h"
 #include "node/calendar/due_times.h"
@@ -33,14 +34,16 @@ static void backfill_deinit(struct backfill *backfill)
         due_free(backfill->triggers[i]);
 }
 
-// Compiles the schedule that `backfill->key` belongs to, and returns its number of due times in the range.
-// The zone rules of other nodes are known for the present only, so a backfill goes by our own.
+// Compiles the schedule that `backfill->key` belongs to, and returns its number of due times in the range, or
+// 0 if there are too many. The zone rules of other nodes are known for the present only, so a backfill goes
+// by our own.
 static uint64_t compile(struct backfill *backfill)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const char *problem;
     uint64_t count = 0;
     int64_t last_ms;
+    backfill->until_ms = MIN_OF(backfill->request->until_ms, backfill->schedule->self->wall_ms);
     if (backfill->until_ms < backfill->request->from_ms ||
         !run_version_init_trigger(&version, backfill->schedule->jobs, backfill->job, &backfill->key))
         return 0;
@@ -55,7 +58,7 @@ static uint64_t compile(struct backfill *backfill)
             count += trigger_count_between(due_trigger(backfill->triggers[i]), backfill->request->from_ms - 1,
                                            backfill->until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
     }
-    return count;
+    return count <= BACKFILL_COUNT_MAX ? count : 0;
 }
 
 static void settle_due(const struct backfill *backfill, bool may_claim)
@@ -77,41 +80,75 @@ static void settle_due(const struct backfill *backfill, bool may_claim)
                                                        .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
 }
 
-// Claims the request's due times that have no record, under the schedule of `key`. Returns false if that
-// schedule has none in the range, or too many.
-static bool settle(struct schedule *schedule, struct job *job, const struct run_request *request,
-                   struct attempts_key key, bool may_claim)
+// Claims the compiled due times that have no record.
+static void settle(struct backfill *backfill, bool may_claim)
 {
-    CLEANUP(backfill_deinit)
-    struct backfill backfill = {schedule, job, request, key,
-                                .until_ms = MIN_OF(request->until_ms, schedule->self->wall_ms)};
-    const uint64_t count = compile(&backfill);
-    if (!count || count > BACKFILL_COUNT_MAX)
-        return false;
-    for (size_t i = 0; i < COUNT_OF(backfill.triggers); i++) {
-        backfill.key.trigger = backfill.ids[i].number;
-        backfill.key.schedule_version = backfill.ids[i].schedule_version;
-        backfill.key.due_ms = request->from_ms - 1;
-        while (backfill.triggers[i] &&
-               trigger_next(due_trigger(backfill.triggers[i]), backfill.key.due_ms, &backfill.key.due_ms) &&
-               backfill.key.due_ms <= backfill.until_ms)
-            settle_due(&backfill, may_claim);
+    for (size_t i = 0; i < COUNT_OF(backfill->triggers); i++) {
+        backfill->key.trigger = backfill->ids[i].number;
+        backfill->key.schedule_version = backfill->ids[i].schedule_version;
+        backfill->key.due_ms = backfill->request->from_ms - 1;
+        while (
+            backfill->triggers[i] &&
+            trigger_next(due_trigger(backfill->triggers[i]), backfill->key.due_ms, &backfill->key.due_ms) &&
+            backfill->key.due_ms <= backfill->until_ms)
+            settle_due(backfill, may_claim);
     }
-    schedule_job(schedule, job);
+    schedule_job(backfill->schedule, backfill->job);
+}
+
+// Counts the backfill attempts that wait on this node at the request of `key`, in all jobs.
+static uint64_t count_waiting(const struct jobs *jobs, const struct node_id *key)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < jobs->count; i++) {
+        const struct job *job = jobs->items[i];
+        for (size_t k = 0; k < job->pending.count; k++) {
+            const struct attempts_key *due = &job->pending.items[k].key;
+            if (run_kind_of_key(due) != RUN_BACKFILL)
+                continue;
+            const struct table_run_request *row = jobs_find_request(jobs, &due->cause);
+            const struct node_id signer = row ? table_record_signer(row->record) : job->spec.signer;
+            count += node_id_equal(&signer, key);
+        }
+    }
+    return count;
+}
+
+// Charges `count` due times to the key that requests them, and returns false if it has no room. All are
+// claimed at once, so a few small requests could otherwise fill a node. The pace bounds requests that are
+// cancelled.
+static bool admit(struct schedule *schedule, const struct node_id *key, uint64_t count)
+{
+    struct self *self = schedule->self;
+    if (!share_key_is_restricted(&self->authority, key))
+        return true;
+    if (table_shares_must_wait(&self->table.shares, &self->authority, key, NULL) ||
+        count_waiting(schedule->jobs, key) + count > SHARE_BACKFILLS.budget.count)
+        return false;
+    table_shares_add_backfill(&self->table.shares, &self->authority, key, count);
     return true;
 }
 
-bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
-                    const struct run_request *request)
+struct reason backfill_begin(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
-    struct attempts_key key = {
-        .target = jobs_target(schedule->jobs, job), .due_ms = request->from_ms, .cause = *id};
+    const struct run_request *request = &row->body;
+    const struct node_id signer = table_record_signer(row->record);
+    struct attempts_key key = {.target = jobs_target(schedule->jobs, job),
+                               .due_ms = request->from_ms,
+                               .cause = row->record->id.hash};
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].compiled && job->triggers[i].schedule_version > key.schedule_version) {
             key.schedule_version = job->triggers[i].schedule_version;
             key.trigger = i;
         }
-    return settle(schedule, job, request, key, true);
+    CLEANUP(backfill_deinit) struct backfill backfill = {schedule, job, request, .key = key};
+    const uint64_t count = compile(&backfill);
+    if (!count)
+        return reason_make(REASON_SCHEDULE_CHANGED_BEFORE_START);
+    if (!admit(schedule, &signer, count))
+        return share_explain_key(&SHARE_BACKFILLS, &schedule->self->authority, &signer);
+    settle(&backfill, true);
+    return (struct reason){0};
 }
 
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
@@ -126,7 +163,9 @@ void backfill_complete(struct schedule *schedule, struct job *job, const struct 
         if (run_kind_of_key(&key) != RUN_BACKFILL || !hash_equal(&key.cause, id))
             continue;
         key.target = jobs_target(schedule->jobs, job);
-        (void)settle(schedule, job, request, key, may_claim);
+        CLEANUP(backfill_deinit) struct backfill backfill = {schedule, job, request, .key = key};
+        if (compile(&backfill))
+            settle(&backfill, may_claim);
         return;
     }
 }

@@ -10,6 +10,7 @@
 #define NODE_CORE_SCHEDULING_TRIGGERS_BACKFILL_H
 
 #include "proto/base/base.h"
+#include "proto/reason/reason.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,16 +19,17 @@ struct hash;
 struct job;
 struct run_request;
 struct schedule;
+struct table_run_request;
 
 enum {
     BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
 };
 
-// Claims all due times of the request with the record id `id`. This node must own the job. Returns false if
-// the job's schedule is not the one that the request was made for: it is newer, or has no due time in the
-// range or too many.
-bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
-                    const struct run_request *request) WARN_UNUSED;
+// Claims all due times of the request. This node must own the job. Returns an empty reason, or why none was
+// claimed: the job's schedule is not the one that the request was made for (it is newer, or has no due time
+// in the range or too many), or a restricted key has used up its share of waiting backfill runs.
+struct reason backfill_begin(struct schedule *schedule, struct job *job,
+                             const struct table_run_request *row) WARN_UNUSED;
 // Sees to the rest of a backfill that has begun. Its claims take several records, of which an owner that dies
 // may pass on only the first. The others are claimed under the same schedule, or else recorded as missed.
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,

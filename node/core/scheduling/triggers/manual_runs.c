@@ -164,9 +164,9 @@ static void claim(struct schedule *schedule, struct job *job, const struct backl
 {
     const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
     if (request->body.from_ms) {
-        if (!backfill_begin(schedule, job, &row->key.cause, &request->body))
-            schedule_close(schedule, job, &row->key, LEDGER_MISSED,
-                           REASON_CONST(SCHEDULE_CHANGED_BEFORE_START));
+        const struct reason refusal = backfill_begin(schedule, job, request);
+        if (refusal.packed[0])
+            schedule_close(schedule, job, &row->key, LEDGER_MISSED, refusal.packed);
         return;
     }
     if (!attempts_is_handled(&job->attempts, &row->key) &&
