@@ -342,6 +342,32 @@ int safe_path_open_file(const char *text)
     return -1;
 }
 
+int safe_path_check_found(const char *folder, const char *path, const char *remedy)
+{
+    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_CLOEXEC);
+    struct stat file;
+    if (fd >= 0 &&
+        (safe_path_is_drop_folder(fd) || (lstat(path, &file) == 0 && safe_path_is_planted(fd, &file))))
+        return print_failure("%s: another user may have put this into the shared folder; %s", path, remedy);
+    return COMMAND_DONE;
+}
+
+bool safe_path_is_planted_folder(const char *folder)
+{
+    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    struct stat status, above;
+    for (int depth = 0; fd >= 0 && depth < PATH_MAX / 2; depth++) { // up to the top, if that can be reached
+        if (!inspect(&(struct safe_path){.is_for_user = true}, fd, &status) || is_top(&status))
+            break;
+        const int parent = openat(fd, "..", O_PATH | O_CLOEXEC);
+        close(fd);
+        fd = parent;
+        if (fd >= 0 && fstat(fd, &above) == 0 && above.st_mode & S_ISVTX && safe_path_is_planted(fd, &status))
+            return true;
+    }
+    return false;
+}
+
 int safe_path_load(const char *text, size_t size_max, struct buffer *out)
 {
     CLEANUP(file_close_fd) int fd = safe_path_open_file(text);

@@ -234,16 +234,6 @@ static int is_job_file(const struct dirent *entry)
            (name_glob("*.yaml", entry->d_name) || name_glob("*.yml", entry->d_name));
 }
 
-static int check_not_planted(const char *folder, const char *path)
-{
-    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_CLOEXEC);
-    struct stat file;
-    if (safe_path_is_drop_folder(fd) || lstat(path, &file) != 0 || safe_path_is_planted(fd, &file))
-        return print_failure(
-            "%s: another user may have put this into the shared folder; name the files that you mean", path);
-    return COMMAND_DONE;
-}
-
 static int add_folder(struct job_set *set, const char *folder, const struct job_schema_context *context)
 {
     struct dirent **entries;
@@ -257,7 +247,7 @@ static int add_folder(struct job_set *set, const char *folder, const struct job_
     for (int i = 0; i < count; i++) {
         const char *path = arena_text_format(&set->arena, "%s%s%s", folder,
                                              name_glob("*/", folder) ? "" : "/", entries[i]->d_name);
-        if (check_not_planted(folder, path) != COMMAND_DONE ||
+        if (safe_path_check_found(folder, path, "name the files that you mean") != COMMAND_DONE ||
             job_set_add_file(set, path, context) != COMMAND_DONE)
             status = COMMAND_FAILED;
         free(entries[i]);

@@ -227,6 +227,17 @@ class Upgrade(fleet_case.FleetCase):
         one.run("run", "katydid/upgrade", "--on", "late", "--wait")
         self.assertEqual(version_of(late), NEW)
 
+    @needs.root
+    def test_no_other_user_chooses_the_binary(self):
+        node, folder = self.fleet.first_node("one"), Path(self.release())
+        folder.parent.chmod(0o1777)
+        for mode, planted in (0o1777, folder / OWN), (0o777, folder / OWN), (0o755, folder):
+            folder.chmod(mode)
+            os.chown(planted, NOBODY, NOBODY)
+            self.assertIn("another user", node.run("upgrade", str(folder), "--dry-run", status=FAILED).stderr)
+            os.chown(planted, 0, 0)
+        node.run("upgrade", str(folder), "--dry-run")
+
     def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):
         one = self.fleet.first_node()
         command = self.begin_trial(one, one, MIGRATES)
