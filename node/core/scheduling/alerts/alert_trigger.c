@@ -240,6 +240,10 @@ static void add_rollout(const struct scan *scan, struct subject *subject)
     if (state->is_bad && has_failed &&
         (state->status == LEDGER_BLOCKED || (is_reported && !rollout->names_fallback)))
         state->status = ALERT_BAD_VERSION;
+    // A node reports its last failure again once its service is stable, which may be after the recovery.
+    if (!state->is_bad && subject->history.delivered.kind == ALERT_RECOVERED &&
+        state->bad_ms < state->release_ms)
+        state->bad_ms = 0;
     if (rollout->record.outcome == ROLLOUT_SUCCEEDED)
         state->good_ms =
             is_reported && !has_failed ? LIMIT_WALL_MS_MAX : MAX_OF(state->good_ms, state->release_ms);

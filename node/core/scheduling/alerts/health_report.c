@@ -1,6 +1,7 @@
 #include "node/core/scheduling/alerts/health_report.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "node/core/effect.h"
@@ -12,6 +13,7 @@
 #include "node/core/jobs/job/alert_policy.h"
 #include "node/core/jobs/job/job_health.h"
 #include "node/core/jobs/job/job_outcomes.h"
+#include "node/core/jobs/job/job_rollout.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/owner_ranking.h"
 #include "node/core/jobs/job/signer_check.h"
@@ -345,6 +347,7 @@ static void note_changes(const struct schedule *schedule, struct job *job,
     const int64_t bad_ms = MAX_OF(outcomes_of(job)->failure.due_ms, outcomes_of(job)->outage.due_ms);
     const bool is_bad = health_is_bad(summary->state) && summary->since_ms,
                was_bad = health_is_bad(own->state);
+    const int64_t release_ms = job->rollout ? stamp_wall_ms(job->rollout->current.release) : 0;
     const bool is_resolved =
         own->open_ms && !is_bad &&
         (summary->state == HEALTH_UNKNOWN || MAX_OF(summary->good_ms, summary->since_ms) >= own->open_ms);
@@ -354,7 +357,8 @@ static void note_changes(const struct schedule *schedule, struct job *job,
     if (summary->state == HEALTH_UNKNOWN)
         own->is_unreported |= own->state != HEALTH_UNKNOWN; // withdraw the last report
     else if (is_bad)
-        own->is_unreported |= summary->state != own->state || summary->status != own->status || !own->open_ms;
+        own->is_unreported |= summary->state != own->state || summary->status != own->status ||
+                              !own->open_ms || (own->open_ms < release_ms && release_ms <= summary->since_ms);
     else // a new owner also reports an earlier failure, in case its predecessor did not report the recovery
         own->is_unreported |= was_bad || is_resolved ||
                               (summary->bad_ms && (bad_ms != own->bad_ms || own->state == HEALTH_UNKNOWN));

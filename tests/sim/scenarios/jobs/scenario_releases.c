@@ -432,6 +432,30 @@ static void each_bad_version_alerts_at_once_and_only_a_good_one_ends_that(void *
     }
 }
 
+// The second trial ends between two health checks, and its failure is reported late, once the service is
+// stable.
+static void quick_second_failure_alerts_before_the_recovery_and_not_after_it(void **state)
+{
+    (void)state;
+    static const struct definition_trigger OF_JOBS = {.kind = DEFINITION_ALERT,
+                                                      .changes = DEFINITION_OF_JOBS};
+    for (uint64_t i = 0; i < 4; i++) {
+        struct sim_job job = SERVICE;
+        job.spread = DEFINITION_SPREAD_ONE;
+        job.node = "n1";
+        struct world world = begin(30, job);
+        scenario_define(world.sim->nodes[0], &(struct sim_job){.name = "phone", .waits = &OF_JOBS});
+        sim_run(world.sim, MINUTES(1));
+        for (int k = 0; k < 2; k++) {
+            release(&world, "exit=1");
+            sim_run(world.sim, 15000 + 1000 * i);
+        }
+        release(&world, GOOD);
+        expect_alerts(&world, "FFR");
+        scenario_end(world.sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -448,6 +472,7 @@ int main(void)
         cmocka_unit_test(a_node_that_missed_the_last_good_version_catches_up_with_the_next),
         cmocka_unit_test(each_bad_version_alerts_at_once_and_only_a_good_one_ends_that),
         cmocka_unit_test(a_halted_rollout_is_reported_at_once),
+        cmocka_unit_test(quick_second_failure_alerts_before_the_recovery_and_not_after_it),
         cmocka_unit_test(no_fault_widens_the_first_stage),
         cmocka_unit_test(a_release_that_every_node_holds_back_is_reported_after_an_hour),
         cmocka_unit_test(neither_a_fix_nor_a_rejection_exceeds_the_stage),
