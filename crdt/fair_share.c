@@ -17,9 +17,9 @@ enum { MIB = 1024 * 1024, GUARANTEED_PART = 16 };
 
 const struct share_table SHARE_EVENTS =
     TABLE(2048, 10, "unexpired events", "wait, use a shorter expiry, or raise a small `agent --store-size`");
-const struct share_table SHARE_JOBS = TABLE(
-    LIMIT_JOB_COUNT_MAX, 64, "the job table",
-    "remove secrets or jobs (wildcards count most), or wait for run requests and one-off work to expire");
+const struct share_table SHARE_JOBS = TABLE(LIMIT_JOB_COUNT_MAX, 64, "the job table",
+                                            "remove secrets or jobs (wildcards count most), or wait for run "
+                                            "requests, backfills and one-off work to expire");
 const struct share_table SHARE_TRIGGERS = // the grant sets the budget of these three
     TABLE(0, 0, "triggers",
           "remove jobs or patterns in `after`, or raise `katydid key grant NAME --triggers`");

@@ -65,9 +65,6 @@ bool table_shares_admit_upload(const struct table_shares *shares, const struct a
 // Counts runs that the key has made due, unless its jobs have no limits.
 void table_shares_add_runs(struct table_shares *shares, const struct authority_log *log,
                            const struct node_id *key, uint64_t count);
-enum { TABLE_SHARES_BACKFILL_PER_S = 1000 }; // due times that take one second of any key's pace
-void table_shares_add_backfill(struct table_shares *shares, const struct authority_log *log,
-                               const struct node_id *key, uint64_t count);
 // Returns true if the key is two seconds ahead of its pace. Its runs must then wait, and its events be
 // refused. A `job`, which may be NULL, waits much earlier if another namespace starts it, and so leaves the
 // rest to the key.

@@ -258,6 +258,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_COUNTER(11, struct run_request, authority_number),
     CODEC_INSTANT(12, struct run_request, from_ms),
     CODEC_INSTANT(13, struct run_request, until_ms),
+    CODEC_NUMBER(18, struct run_request, due_count, 0, BACKFILL_COUNT_MAX),
     CODEC_WORD(14, struct run_request, user),
     CODEC_INSTANT(210, struct run_request, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct run_request, root.cause),
@@ -296,6 +297,15 @@ static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct ru
                                             .read = request_check, .write = request_write};
 
 CODEC_FUNCTIONS(run_request, struct run_request, REQUEST);
+
+uint32_t run_request_due_count(const struct run_request *request)
+{
+    if (!request->from_ms)
+        return 0;
+    if (request->due_count)
+        return request->due_count;
+    return request->from_ms == request->until_ms ? LIMIT_TRIGGER_COUNT_MAX : BACKFILL_COUNT_MAX;
+}
 
 // Only a delivery has a payload. In an operator's event it would replace the data that the history holds.
 static void event_check(struct codec *codec, void *out)

@@ -86,6 +86,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     // For a backfill, the due times in [from_ms, until_ms] are run; if both are 0, the job runs once now
     int64_t from_ms;
     int64_t until_ms;
+    uint32_t due_count; // in that range, over all triggers, as the signer has counted; 0 before version 1.2
     uint64_t stamp;
     uint64_t authority_number;
     struct bytes parameters; // a set of the same signer, for this run and all later steps (parameters.h)
@@ -132,6 +133,11 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
 #define RUN_REQUEST_BOOT  "KATYDID_BOOT=" // context: the present boot
 
 bool run_request_is_retry(const struct run_request *request);
+
+enum { BACKFILL_COUNT_MAX = 1000 }; // due times per request, over all triggers
+// Returns the number of due times that a backfill declares, or else the most that it can have. 0 for other
+// requests.
+uint32_t run_request_due_count(const struct run_request *request);
 // Returns true if a retry names files or a list in place of those that a run has produced. Nodes cannot check
 // that claim, and jobs execute such files.
 bool run_request_names_content(const struct run_request *request);

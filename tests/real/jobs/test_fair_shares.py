@@ -69,13 +69,15 @@ class Shares(fleet_case.FleetCase):
     def test_backfills(self):
         self.start()
         since = "--from", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 900 * 86400))
-        for job in "lab/a", "lab/b":
-            self.node.add(job, "--daily", "12:00", "--", "sleep", "600")
-            self.node.run("run", job, *since, *self.guest)
+        self.node.add("lab/a", "--daily", "12:00", "--", "sleep", "600")
+        for _ in range(2):
+            self.node.run("run", "lab/a", *since, *self.guest)
         self.assertIn("share of waiting backfill", self.node.run("run", "lab/a", *since, "--wait", *self.guest, status=fleet.FAILED).stderr)
         self.expect("key guest", "waiting backfill runs")
+        answers = [self.node.run("run", "lab/a", *since, *self.guest, status=None) for _ in range(35)]  # 37 fit into a day
+        self.assertEqual(["the job table" in answer.stderr for answer in answers[-2:]], [False, True])
         self.node.run("run", "lab/a", *since)
-        fleet.wait_until(lambda: len(self.node.runs("lab/a")) > 1700, 60, "the owner's backfill is claimed")
+        fleet.wait_until(lambda: len(self.node.runs("lab/a")) > 2600, 60, "the owner's backfill is claimed")
 
     def test_triggers(self):
         self.start()

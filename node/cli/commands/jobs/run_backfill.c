@@ -16,7 +16,6 @@
 #include "node/cli/options/run_options.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/voter_advice.h"
-#include "node/core/scheduling/triggers/backfill.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
@@ -83,13 +82,13 @@ static int read_range(const struct command_line *line, struct backfill *backfill
     return COMMAND_DONE;
 }
 
-static uint64_t count_dues(const struct backfill *backfill)
+static uint64_t count_dues(const struct backfill *backfill, int64_t from_ms, int64_t until_ms)
 {
     uint64_t count = 0;
     int64_t last_ms;
     for (size_t i = 0; i < backfill->preview.due_count; i++)
-        count += trigger_count_between(due_trigger(backfill->preview.dues[i]), backfill->from_ms - 1,
-                                       backfill->until_ms, UINT32_MAX, &last_ms);
+        count += trigger_count_between(due_trigger(backfill->preview.dues[i]), from_ms - 1, until_ms,
+                                       UINT32_MAX, &last_ms);
     return count;
 }
 
@@ -105,7 +104,7 @@ static bool next_due(const struct backfill *backfill, int64_t after_ms, int64_t 
 
 static int list_dues(const char *job, struct backfill *backfill)
 {
-    uint64_t count = count_dues(backfill);
+    uint64_t count = count_dues(backfill, backfill->from_ms, backfill->until_ms);
     int64_t due_ms = backfill->from_ms - 1;
     if (count == 0)
         return print_failure("%s was not due in that range", job);
@@ -308,6 +307,7 @@ static int request_ranges(struct session *session, struct backfill *backfill, st
         *ret_count += i + 1 - first;
         request->from_ms = backfill->dues[first].due_ms;
         request->until_ms = backfill->dues[i].due_ms;
+        request->due_count = (uint32_t)count_dues(backfill, request->from_ms, request->until_ms);
         const struct record_id id = run_request_sign(session, request);
         RETURN_IF_ERROR(session_put(session));
         backfill->requests[backfill->request_count++] = id;

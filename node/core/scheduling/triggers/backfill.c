@@ -96,37 +96,36 @@ static void settle(struct backfill *backfill, bool may_claim)
     schedule_job(backfill->schedule, backfill->job);
 }
 
-// Counts the backfill attempts that wait on this node at the request of `key`, in all jobs.
-static uint64_t count_waiting(const struct jobs *jobs, const struct node_id *key)
+// Counts the job's backfill attempts that wait at the request of `key`.
+static uint64_t count_waiting(const struct jobs *jobs, const struct job *job, const struct node_id *key)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < jobs->count; i++) {
-        const struct job *job = jobs->items[i];
-        for (size_t k = 0; k < job->pending.count; k++) {
-            const struct attempts_key *due = &job->pending.items[k].key;
-            if (run_kind_of_key(due) != RUN_BACKFILL)
-                continue;
-            const struct table_run_request *row = jobs_find_request(jobs, &due->cause);
-            const struct node_id signer = row ? table_record_signer(row->record) : job->spec.signer;
-            count += node_id_equal(&signer, key);
-        }
+    for (size_t i = 0; i < job->pending.count; i++) {
+        const struct attempts_key *due = &job->pending.items[i].key;
+        if (run_kind_of_key(due) != RUN_BACKFILL)
+            continue;
+        const struct table_run_request *row = jobs_find_request(jobs, &due->cause);
+        const struct node_id signer = row ? table_record_signer(row->record) : *key;
+        count += node_id_equal(&signer, key);
     }
     return count;
 }
 
-// Charges `count` due times to the key that requests them, and returns false if it has no room. All are
-// claimed at once, so a few small requests could otherwise fill a node. The pace bounds requests that are
-// cancelled.
-static bool admit(struct schedule *schedule, const struct node_id *key, uint64_t count)
+// Returns why `key` may not have these `count` due times claimed, or an empty reason. The job table has
+// charged it for those that it has declared, but the node that accepted the request may be its own. Twice as
+// many pass, since our zone rules may differ from the signer's.
+static struct reason check_shares(const struct backfill *backfill, const struct node_id *key, uint64_t count)
 {
-    struct self *self = schedule->self;
+    const struct self *self = backfill->schedule->self;
     if (!share_key_is_restricted(&self->authority, key))
-        return true;
-    if (table_shares_must_wait(&self->table.shares, &self->authority, key, NULL) ||
-        count_waiting(schedule->jobs, key) + count > SHARE_BACKFILLS.budget.count)
-        return false;
-    table_shares_add_backfill(&self->table.shares, &self->authority, key, count);
-    return true;
+        return (struct reason){0};
+    if (count > 2 * (uint64_t)run_request_due_count(backfill->request))
+        return reason_make(REASON_SCHEDULE_CHANGED_BEFORE_START);
+    if (!table_shares_admit_upload(&self->table.shares, &self->authority, key, 0))
+        return share_explain_key(&SHARE_JOBS, &self->authority, key);
+    if (count_waiting(backfill->schedule->jobs, backfill->job, key) + count > SHARE_BACKFILLS.budget.count)
+        return share_explain_key(&SHARE_BACKFILLS, &self->authority, key);
+    return (struct reason){0};
 }
 
 struct reason backfill_begin(struct schedule *schedule, struct job *job, const struct table_run_request *row)
@@ -143,12 +142,11 @@ struct reason backfill_begin(struct schedule *schedule, struct job *job, const s
         }
     CLEANUP(backfill_deinit) struct backfill backfill = {schedule, job, request, .key = key};
     const uint64_t count = compile(&backfill);
-    if (!count)
-        return reason_make(REASON_SCHEDULE_CHANGED_BEFORE_START);
-    if (!admit(schedule, &signer, count))
-        return share_explain_key(&SHARE_BACKFILLS, &schedule->self->authority, &signer);
-    settle(&backfill, true);
-    return (struct reason){0};
+    const struct reason refusal =
+        count ? check_shares(&backfill, &signer, count) : reason_make(REASON_SCHEDULE_CHANGED_BEFORE_START);
+    if (!refusal.packed[0])
+        settle(&backfill, true);
+    return refusal;
 }
 
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,

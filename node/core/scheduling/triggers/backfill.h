@@ -21,13 +21,9 @@ struct run_request;
 struct schedule;
 struct table_run_request;
 
-enum {
-    BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
-};
-
 // Claims all due times of the request. This node must own the job. Returns an empty reason, or why none was
 // claimed: the job's schedule is not the one that the request was made for (it is newer, or has no due time
-// in the range or too many), or a restricted key has used up its share of waiting backfill runs.
+// in the range or too many), or a restricted key has used up one of its shares.
 struct reason backfill_begin(struct schedule *schedule, struct job *job,
                              const struct table_run_request *row) WARN_UNUSED;
 // Sees to the rest of a backfill that has begun. Its claims take several records, of which an owner that dies
