@@ -8,7 +8,6 @@
 #ifndef CRDT_HLC_STAMP_H
 #define CRDT_HLC_STAMP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct stamp_clock {

@@ -361,7 +361,7 @@ void packet_builder_accuse(struct gossip *gossip, const struct node_id *to, cons
         packet_builder_send_item(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
 }
 
-_Static_assert((int)BOOTSTRAP_COUNT <= (int)GOSSIP_FAN_OUT, "one round must reach all introducers");
+static_assert((int)BOOTSTRAP_COUNT <= (int)GOSSIP_FAN_OUT, "one round must reach all introducers");
 
 static size_t choose_introducers(const struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {

@@ -5,7 +5,7 @@
 #include <sodium.h>
 #include <string.h>
 
-_Static_assert(RANDOM_SEED_SIZE == crypto_stream_chacha20_KEYBYTES, "the seed is used as the ChaCha20 key");
+static_assert(RANDOM_SEED_SIZE == crypto_stream_chacha20_KEYBYTES, "the seed is used as the ChaCha20 key");
 
 void random_init(struct random *random, const uint8_t seed[RANDOM_SEED_SIZE])
 {

@@ -6,7 +6,6 @@
 #ifndef NODE_CALENDAR_ZONE_LINK_H
 #define NODE_CALENDAR_ZONE_LINK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 // Returns alias number `index` of a zone, canonical name first, or NULL if there are no more.

@@ -6,7 +6,6 @@
 #ifndef NODE_IO_TCP_PACING_H
 #define NODE_IO_TCP_PACING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TCP_PACING_MS = 50 };

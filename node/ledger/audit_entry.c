@@ -20,7 +20,7 @@ struct trailer {
 // Field 900 of 104 bytes, and a word that no input ends up with by chance.
 static const struct trailer EMPTY_TRAILER = {
     .tag = {0xa2, 0x38, 104, 'r', 'e', 'd', 'a', 'c', 't', 'e', 'd'}};
-_Static_assert(sizeof(struct trailer) == 3 + 104, "the trailer has no padding");
+static_assert(sizeof(struct trailer) == 3 + 104, "the trailer has no padding");
 
 // The envelope of a redacted entry has one of these in place of its signature.
 static const struct signature WITNESSED = {{0}}, SECOND_HAND = {{1}};

@@ -17,7 +17,6 @@
 #ifndef NODE_LEDGER_RECORD_SIGNER_H
 #define NODE_LEDGER_RECORD_SIGNER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct definition;

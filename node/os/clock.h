@@ -6,7 +6,6 @@
 #ifndef NODE_OS_CLOCK_H
 #define NODE_OS_CLOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -73,7 +73,7 @@ void file_close_fd(int *fd)
 // Closes the descriptors in the range that /proc lists as open. Returns false if the list cannot be read.
 ON_ANY_STACK static bool close_listed(int first, int last)
 {
-    _Alignas(struct file_dirent) char memory[1024];
+    alignas(struct file_dirent) char memory[1024];
     const int folder = (int)syscall(SYS_openat, AT_FDCWD, "/proc/self/fd", O_RDONLY | O_DIRECTORY);
     if (folder < 0)
         return false;

@@ -6,7 +6,6 @@
 #ifndef NODE_OS_SLEEP_GAP_H
 #define NODE_OS_SLEEP_GAP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

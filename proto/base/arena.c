@@ -1,6 +1,5 @@
 #include "proto/base/arena.h"
 
-#include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -2,8 +2,8 @@
 
 #include <sodium.h>
 
-_Static_assert(sizeof(struct hasher) >= sizeof(crypto_generichash_state),
-               "struct hasher must hold the hash state");
+static_assert(sizeof(struct hasher) >= sizeof(crypto_generichash_state),
+              "struct hasher must hold the hash state");
 
 static crypto_generichash_state *hasher_state(struct hasher *hasher)
 {
@@ -53,7 +53,7 @@ struct hash hash_tagged(const char *tag, struct bytes data)
 uint64_t short_hash(const uint8_t key[16], struct bytes bytes)
 {
     uint8_t hash[crypto_shorthash_BYTES];
-    _Static_assert(crypto_shorthash_KEYBYTES == 16 && sizeof hash == 8, "SipHash-2-4");
+    static_assert(crypto_shorthash_KEYBYTES == 16 && sizeof hash == 8, "SipHash-2-4");
     crypto_shorthash(hash, bytes.data, bytes.size, key);
     return bytes_load(hash, sizeof hash);
 }

@@ -63,7 +63,7 @@ struct signature {
 
 // Incremental BLAKE2b-256. hasher_start() first hashes a domain separation tag, including its NUL.
 struct hasher {
-    _Alignas(64) uint8_t opaque[384];
+    alignas(64) uint8_t opaque[384];
 };
 void hasher_start(struct hasher *hasher, const char *tag);
 void hasher_add(struct hasher *hasher, const void *data, size_t size);

@@ -4,7 +4,6 @@
 #ifndef PROTO_BASE_NUMBER_LIST_H
 #define PROTO_BASE_NUMBER_LIST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { NUMBER_LIST_MAX = 1023 };

@@ -5,7 +5,6 @@
 #ifndef PROTO_BASE_RATE_LIMITER_H
 #define PROTO_BASE_RATE_LIMITER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct rate_limiter { // allows a full burst when zeroed

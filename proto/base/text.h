@@ -2,7 +2,6 @@
 #ifndef PROTO_BASE_TEXT_H
 #define PROTO_BASE_TEXT_H
 
-#include <stdbool.h>
 #include <string.h>
 
 static inline bool text_starts_with(const char *text, const char *prefix)

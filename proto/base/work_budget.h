@@ -5,7 +5,6 @@
 #ifndef PROTO_BASE_WORK_BUDGET_H
 #define PROTO_BASE_WORK_BUDGET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct work_budget {

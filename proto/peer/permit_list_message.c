@@ -6,9 +6,9 @@
 
 enum { ITEM_SIZE_BEFORE_JOB = 31 };
 
-_Static_assert((LIMIT_PERMIT_COUNT_MAX + 2) * (ITEM_SIZE_BEFORE_JOB + NAME_JOB_SIZE) <
-                   LIMIT_STREAM_FRAME_SIZE_MAX,
-               "a full list must fit in one message");
+static_assert((LIMIT_PERMIT_COUNT_MAX + 2) * (ITEM_SIZE_BEFORE_JOB + NAME_JOB_SIZE) <
+                  LIMIT_STREAM_FRAME_SIZE_MAX,
+              "a full list must fit in one message");
 
 static void item_layout(struct wire *wire, struct permit_list_item *item)
 {

@@ -2,8 +2,8 @@
 
 #include "proto/base/limits.h"
 
-_Static_assert((LIMIT_DATAGRAM_SIZE_MAX + 64) * ROSTER_ENTRY_COUNT_MAX < LIMIT_STREAM_FRAME_SIZE_MAX,
-               "a page must fit into a frame");
+static_assert((LIMIT_DATAGRAM_SIZE_MAX + 64) * ROSTER_ENTRY_COUNT_MAX < LIMIT_STREAM_FRAME_SIZE_MAX,
+              "a page must fit into a frame");
 
 bool roster_message_decode(struct bytes body, struct roster_message *ret)
 {

@@ -40,7 +40,7 @@ static const struct {
     REASON_TABLE(ROW)
 #undef ROW
 };
-_Static_assert(sizeof ROWS <= UINT16_MAX, "offsets must fit in 16 bits");
+static_assert(sizeof ROWS <= UINT16_MAX, "offsets must fit in 16 bits");
 
 static const char *name_of(enum reason_code code)
 {

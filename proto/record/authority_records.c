@@ -5,7 +5,7 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/authority_records.pb-c.h"
 
-_Static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 // Trust records reject unknown fields, because ignoring one could grant a permission that the field
 // restricts.

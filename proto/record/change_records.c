@@ -10,7 +10,7 @@
 #include "proto/record/node_filter.h"
 #include "proto/record/transient_job.h"
 
-_Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 // Clears a task change that cannot take effect, so that no reader sees one that the scheduler ignores.
 // `is_carried` says that the record has the form in which this kind of change travels.

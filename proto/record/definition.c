@@ -15,7 +15,7 @@
 #include "proto/record/transient_job.h"
 #include "proto/record/trigger_options.h"
 
-_Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 const char *const definition_from_names[] = {"operators", "nodes", "any"};
 const char *const definition_outcomes[] = {"ok", "not-ok", "any"};

@@ -42,8 +42,8 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         NULL};
 
 // Older versions reject a longer list, so the features of one release should share a tag.
-_Static_assert(COUNT_OF(SUPPORTED) - 1 + STATE_TAG_COUNT <= FEATURES_COUNT_MAX,
-               "an alive record must hold all features and the state of its node");
+static_assert(COUNT_OF(SUPPORTED) - 1 + STATE_TAG_COUNT <= FEATURES_COUNT_MAX,
+              "an alive record must hold all features and the state of its node");
 
 // Hashes a name with FNV-1a, which is fast enough for owner ranking. Never returns 0.
 static uint32_t tag_of(const char *name)

@@ -6,7 +6,6 @@
 #ifndef PROTO_RECORD_FEATURES_H
 #define PROTO_RECORD_FEATURES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct definition;

@@ -6,7 +6,6 @@
 #ifndef PROTO_RECORD_INCARNATION_H
 #define PROTO_RECORD_INCARNATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // Returns false if the number is that of a deletion or of an unused name.

@@ -8,7 +8,7 @@
 #include "proto/record/ledger_records.pb-c.h"
 #include "proto/record/step_values.h"
 
-_Static_assert((int)LEDGER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+static_assert((int)LEDGER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 static const struct {
     char name[10];

@@ -6,7 +6,7 @@
 #include "proto/record/member_records.pb-c.h"
 #include "proto/record/signed_envelope.h"
 
-_Static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 uint32_t member_zone_tag(const char *name)
 {

@@ -107,8 +107,8 @@ const char *resources_parse(const char *name, const char *amount, struct resourc
         *ret_item = item;
         return NULL;
     }
-    _Static_assert(LIMIT_RUNNING_COUNT_MAX == 1024 && RESOURCES_AMOUNT_MAX == 10000000,
-                   "update the messages below");
+    static_assert(LIMIT_RUNNING_COUNT_MAX == 1024 && RESOURCES_AMOUNT_MAX == 10000000,
+                  "update the messages below");
     if (strcmp(name, RESOURCES_SLOTS) == 0)
         return "slots must be a whole number from 1 to 1024";
     if (strcmp(name, RESOURCES_CPU) == 0)

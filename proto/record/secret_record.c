@@ -8,7 +8,7 @@
 #include "proto/record/incarnation.h"
 #include "proto/record/secret_record.pb-c.h"
 
-_Static_assert((int)SECRET_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+static_assert((int)SECRET_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 static const uint8_t ZERO_NONCE[24] = {0};
 

@@ -9,7 +9,6 @@
 
 #include "proto/base/limits.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

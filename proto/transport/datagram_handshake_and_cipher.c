@@ -17,11 +17,11 @@ enum {
     ANSWER_SIZE = ANSWER_HEADER_SIZE + ANSWER_PLAIN_SIZE + DATAGRAM_TAG_SIZE,
 };
 
-_Static_assert((int)ANSWER_SIZE <= (int)QUESTION_SIZE, "an answer must not be larger than its question");
-_Static_assert((int)DATAGRAM_OVERHEAD_SIZE == 29, "the overhead must match the documented layout");
-_Static_assert((int)DATAGRAM_FIRST_OVERHEAD_SIZE ==
-                   (int)FIRST_HEADER_SIZE + (int)FIRST_PREFIX_SIZE + (int)DATAGRAM_TAG_SIZE,
-               "the overhead must match the first packet's layout");
+static_assert((int)ANSWER_SIZE <= (int)QUESTION_SIZE, "an answer must not be larger than its question");
+static_assert((int)DATAGRAM_OVERHEAD_SIZE == 29, "the overhead must match the documented layout");
+static_assert((int)DATAGRAM_FIRST_OVERHEAD_SIZE ==
+                  (int)FIRST_HEADER_SIZE + (int)FIRST_PREFIX_SIZE + (int)DATAGRAM_TAG_SIZE,
+              "the overhead must match the first packet's layout");
 
 // --- ciphers ---
 

@@ -6,7 +6,7 @@
 
 #include "proto/base/sorted_array.h"
 
-_Static_assert((int)DATAGRAM_KEY_SIZE == (int)DH_SIZE, "the pairwise secret is used as a hash key");
+static_assert((int)DATAGRAM_KEY_SIZE == (int)DH_SIZE, "the pairwise secret is used as a hash key");
 
 // Computes the secret shared with a peer. This is done on first use, because most nodes are never contacted.
 // If the peer's key is a low-order point, anyone could compute the result. Our own secret key is then used

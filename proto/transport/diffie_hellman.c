@@ -3,7 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
-_Static_assert((size_t)DH_SIZE == crypto_scalarmult_curve25519_BYTES, "DH_SIZE must match libsodium");
+static_assert((size_t)DH_SIZE == crypto_scalarmult_curve25519_BYTES, "DH_SIZE must match libsodium");
 
 struct public_key dh_public_of(const struct dh_secret *secret)
 {

@@ -15,8 +15,8 @@ enum {
     FRAME_SIZE_MAX = FRAME_SIZE_MIN + LIMIT_STREAM_FRAME_SIZE_MAX,
 };
 
-_Static_assert((int)NOISE_KEY_SIZE == (int)HASH_SIZE, "a hash is used as the pre-shared key");
-_Static_assert((int)ANSWER_SIZE <= (int)CALL_SIZE, "message 2 must not be larger than message 1");
+static_assert((int)NOISE_KEY_SIZE == (int)HASH_SIZE, "a hash is used as the pre-shared key");
+static_assert((int)ANSWER_SIZE <= (int)CALL_SIZE, "message 2 must not be larger than message 1");
 
 static const bool moves[STREAM_STATE_COUNT][STREAM_STATE_COUNT] = {
     [STREAM_CALLING] = {[STREAM_ANSWERED] = true, [STREAM_BROKEN] = true},

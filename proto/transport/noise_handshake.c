@@ -175,8 +175,8 @@ static int open_and_mix(struct noise_handshake *handshake, struct bytes sealed, 
 
 void noise_handshake_init(struct noise_handshake *handshake, const struct noise_options *options)
 {
-    _Static_assert(sizeof protocol_name - 1 <= NOISE_HASH_SIZE,
-                   "the protocol name must be short enough to be padded");
+    static_assert(sizeof protocol_name - 1 <= NOISE_HASH_SIZE,
+                  "the protocol name must be short enough to be padded");
     *handshake = (struct noise_handshake){.initiator = options->initiator,
                                           .identity = options->identity,
                                           .ephemeral = options->ephemeral,

@@ -12,6 +12,7 @@ import tempfile
 
 import tree
 
+PROGRAM = "clang-22"
 GCC_ONLY = ("-Wno-maybe-uninitialized", "--param=")
 PRECOMPILED = ("-Xclang", "-include", "-include-pch")
 BATCH_COUNT = 25  # files per process; starting clang takes as long as parsing a file
@@ -48,7 +49,7 @@ def batches(files):
 def warnings_of(paths, flags):
     """Parses the files one by one. -Xclang gets them past the driver, which would start a process for each."""
     others = [word for path in paths[1:] for word in ("-Xclang", path)]
-    result = subprocess.run(["clang", *flags, "-Werror", "-ferror-limit=0", "-fsyntax-only", *others, paths[0]],
+    result = subprocess.run([PROGRAM, *flags, "-Werror", "-ferror-limit=0", "-fsyntax-only", *others, paths[0]],
                             capture_output=True, text=True, check=False)
     return result.stderr or f"error: clang's exit status is {result.returncode}" if result.returncode else ""
 
@@ -62,7 +63,7 @@ def self_test(path, flags):
 
 
 def main(build):
-    tree.need("clang")
+    tree.need(PROGRAM)
     files = compile_flags(build)
     self_test(*min(files.items()))
     tree.end("clang", list(filter(None, (warnings_of(*batch) for batch in batches(files)))), len(files))

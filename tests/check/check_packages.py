@@ -20,9 +20,9 @@ if not known:
     tree.skip("needs apt's package lists")
 packages = set()
 for line in pathlib.Path(tree.ROOT, "tools/packages").read_text(encoding="utf-8").splitlines():
-    if row := re.match(r"([a-z]\S*)(?: (or|unpacked|kernel) ?(\S*))?", line):
+    if row := re.match(r"([a-z]\S*)(?: (or|c23|unpacked|kernel) ?(\S*))?", line):
         name, how, other = row.groups()
-        if how in (None, "or"):
+        if how in (None, "or", "c23"):
             packages.add(other if how and name not in known else name)
 answer = apt("apt-get", "install", "--simulate", "--no-install-recommends", *sorted(packages))
 tree.end("packages", [answer.stdout[-1000:] + answer.stderr] if answer.returncode else [], len(packages))

@@ -13,7 +13,7 @@ import tempfile
 import check_clang
 import tree
 
-PROGRAM = os.environ.get("CLANG_TIDY", "clang-tidy")
+PROGRAM = os.environ.get("CLANG_TIDY", "clang-tidy-22")
 RECENT_COUNT = 60
 PRODUCT = ("proto/", "crdt/", "gossip/", "node/")
 # The static analyzer's default of 225,000 nodes per function would take many times as long.

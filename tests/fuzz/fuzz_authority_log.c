@@ -22,8 +22,7 @@ struct entry {
 
 static struct fleet_id fleet;
 
-__typeof__(crypto_sign_verify_detached) __real_crypto_sign_verify_detached,
-    __wrap_crypto_sign_verify_detached;
+typeof(crypto_sign_verify_detached) __real_crypto_sign_verify_detached, __wrap_crypto_sign_verify_detached;
 
 // Remembers the results of signature checks, because most inputs consist of the same few entries.
 int __wrap_crypto_sign_verify_detached(const unsigned char *signature, const unsigned char *data,

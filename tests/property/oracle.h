@@ -6,7 +6,6 @@
 #ifndef TESTS_PROPERTY_ORACLE_H
 #define TESTS_PROPERTY_ORACLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum actor {

@@ -82,7 +82,7 @@ static bool is_planted(int hole)
 
 // Declares the real function and begins the definition of its wrapper.
 #define WRAP(type, name)                                                                                     \
-    __typeof__(name) __real_##name, __wrap_##name;                                                           \
+    typeof(name) __real_##name, __wrap_##name;                                                               \
     type __wrap_##name
 
 WRAP(bool, scope_has_namespace)(const struct scope *scope, const char *name)

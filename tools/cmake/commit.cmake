@@ -4,7 +4,7 @@
 #
 # Every build runs it, so FILE is touched only if its text changes. In an archive, `git archive` or tools/package has put the
 # commit into commit.txt. That comes first, because a packager may import the archive into another repository.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 file(STRINGS "${SOURCE}/tools/cmake/commit.txt" commit REGEX "^[0-9a-f]+(-dirty)?$")
 if(NOT commit AND EXISTS "${SOURCE}/.git")
     set(git git --no-optional-locks -C "${SOURCE}")

@@ -1,8 +1,12 @@
 # packages.cmake - the libraries of the system, found with pkg-config.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-# The system's interpreter comes first, because it can import the distribution's python3-* packages.
-find_program(PYTHON python3 HINTS /usr/bin NO_CMAKE_FIND_ROOT_PATH)
+# The interpreter that can import the tests' modules: that of tools/install-packages, or else the system's.
+if(EXISTS "${CMAKE_SOURCE_DIR}/build/venv/installed" AND EXISTS "${CMAKE_SOURCE_DIR}/build/venv/bin/python3")
+    set(PYTHON "${CMAKE_SOURCE_DIR}/build/venv/bin/python3")
+else()
+    find_program(PYTHON python3 HINTS /usr/bin NO_CMAKE_FIND_ROOT_PATH)
+endif()
 
 # Defines the target PkgConfig::NAME. With KATYDID_STATIC, or in a program that has the property of that name, it uses the
 # first static archive found, if any, because each shared library costs memory for relocations and time at startup.

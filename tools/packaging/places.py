@@ -25,7 +25,7 @@ PROCESSORS = {"armhf": "arm1176", "arm64": "cortex-a53"}
 
 
 class Chroot:
-    """A Debian release: builds with its gcc and shared libraries, treating warnings as errors."""
+    """A Debian release: builds with its compiler and shared libraries, treating warnings as errors."""
 
     is_emulated = False
 

@@ -124,7 +124,7 @@ static bool is_dropbear(void)
 }
 
 // A later session asks and prints nothing, because the command is using the terminal.
-static _Noreturn void execute_ssh(const struct tunnel *tunnel, int stream, bool is_first)
+[[noreturn]] static void execute_ssh(const struct tunnel *tunnel, int stream, bool is_first)
 {
     const char *path = path_of(tunnel->url);
     const char *command =
@@ -340,7 +340,7 @@ static const char *keep(struct tunnel *tunnel, const char *known)
     return NULL;
 }
 
-static _Noreturn void run(struct tunnel tunnel, const char *known)
+[[noreturn]] static void run(struct tunnel tunnel, const char *known)
 {
     // After Ctrl-C, a command may still cancel its runs. ssh inherits this.
     static const int IGNORED[] = {SIGINT, SIGQUIT, SIGTERM, SIGPIPE};

@@ -2,8 +2,6 @@
 #ifndef NODE_CLI_CLIENT_STREAM_PIPELINE_H
 #define NODE_CLI_CLIENT_STREAM_PIPELINE_H
 
-#include <stdbool.h>
-
 #include "node/cli/client/content_stream.h"
 
 // Does what produce(context, consume, sink) does, but after the first MiB `consume` runs on a second thread,

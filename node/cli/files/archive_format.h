@@ -2,7 +2,6 @@
 #ifndef NODE_CLI_FILES_ARCHIVE_FORMAT_H
 #define NODE_CLI_FILES_ARCHIVE_FORMAT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

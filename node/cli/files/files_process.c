@@ -53,7 +53,7 @@ static void clear(const char *folder)
     (void)file_remove_tree(AT_FDCWD, folder);
 }
 
-static _Noreturn void end(enum files_outcome outcome, const char *detail)
+[[noreturn]] static void end(enum files_outcome outcome, const char *detail)
 {
     report.outcome = outcome;
     snprintf(report.detail, sizeof report.detail, "%.255s", detail);
@@ -62,7 +62,7 @@ static _Noreturn void end(enum files_outcome outcome, const char *detail)
     _exit(file_write_at(SPAWN_VALUES_FD, &report, sizeof report, 0) != 0);
 }
 
-static _Noreturn void fail_at(const char *path)
+[[noreturn]] static void fail_at(const char *path)
 {
     char text[sizeof report.detail];
     const int error = errno;
@@ -498,7 +498,7 @@ static const char *become_owner(const char *folder)
     return path.text;
 }
 
-_Noreturn void files_process_main(void)
+[[noreturn]] void files_process_main(void)
 {
     struct client client = {.directory = (char[]){""}, .socket = STDOUT_FILENO, .wait = await_reply};
     struct buffer input = {0};

@@ -5,6 +5,6 @@
 #include "node/runner/exec/files_helper.h"
 
 // The entry point of a program whose only argument is FILES_HELPER_ARGUMENT.
-_Noreturn void files_process_main(void);
+[[noreturn]] void files_process_main(void);
 
 #endif

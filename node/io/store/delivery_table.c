@@ -179,8 +179,8 @@ int delivery_table_find_id(struct result_set *set, const struct effect_query *qu
         "d.cause AND (?6 OR i.target = ?5) WHERE d.id = ?1 AND d.cause <> ?2 AND d.at > ?3 AND "
         "NOT is_signature GROUP BY d.at, i.target "
         "ORDER BY ?6 OR verdict > 1 DESC, d.at DESC, verdict DESC LIMIT 1";
-    _Static_assert(DELIVERY_FOLLOWS_UNKNOWN == 1 && DELIVERY_FOLLOWS_FAILURE == 3,
-                   "the query has these numbers");
+    static_assert(DELIVERY_FOLLOWS_UNKNOWN == 1 && DELIVERY_FOLLOWS_FAILURE == 3,
+                  "the query has these numbers");
     enum {
         FAILURES = 1 << LEDGER_FAILED | 1 << LEDGER_TIMEOUT | 1 << LEDGER_MISSED | 1 << LEDGER_DENIED |
                    1 << LEDGER_BLOCKED

@@ -12,7 +12,7 @@ enum {
     SLOT_COUNT = 1024,                    // the cache size that database_configure() sets
 };
 
-static _Alignas(16) uint8_t slots[SLOT_COUNT][SLOT_SIZE];
+static alignas(16) uint8_t slots[SLOT_COUNT][SLOT_SIZE];
 static bool is_used[SLOT_COUNT];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; // guards `is_used`
 static sqlite3_mem_methods heap;

@@ -6,8 +6,8 @@
 #include "node/runner/disk/checksummed_file.h"
 
 static const char TAG[] = AGENT_KEYS_TAG;
-_Static_assert(sizeof(struct agent_keys) == HASH_SIZE + 32 + 32,
-               "the key file stores this struct without padding");
+static_assert(sizeof(struct agent_keys) == HASH_SIZE + 32 + 32,
+              "the key file stores this struct without padding");
 
 void agent_keys_generate(struct agent_keys *ret_keys)
 {

@@ -20,7 +20,7 @@ enum {
     CHECK_SIZE = 8,
     HEADER_SIZE = APPEND_LOG_HEADER_SIZE,
 };
-_Static_assert(HEADER_SIZE == 4 + CHECK_SIZE, "a header is a length and a checksum");
+static_assert(HEADER_SIZE == 4 + CHECK_SIZE, "a header is a length and a checksum");
 static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
 
 static void compute_checksum(struct bytes payload, uint8_t out[CHECK_SIZE])

@@ -116,7 +116,7 @@ static bool remove_one(const struct cgroup *cgroup)
 // because opendir allocates (see cgroup_abandon).
 static bool remove_below(const char *path, const char *prefix)
 {
-    _Alignas(struct file_dirent) char memory[1024] = {0};
+    alignas(struct file_dirent) char memory[1024] = {0};
     bool is_clear = true;
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (long size; folder >= 0 && (size = syscall(SYS_getdents64, folder, memory, sizeof memory)) > 0;)

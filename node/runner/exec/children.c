@@ -116,7 +116,7 @@ struct process_set children_set_of(const struct children_entry *entry)
                                 .context = entry};
 }
 
-static _Noreturn void guard_main(pid_t runner, const struct process_set *set)
+[[noreturn]] static void guard_main(pid_t runner, const struct process_set *set)
 {
     sigset_t all;
     sigfillset(&all);

@@ -12,7 +12,7 @@
 // Runs in a fork of the multithreaded runner, so it must not allocate: another thread may have held a lock of
 // the allocator at the fork, and not every allocator releases its locks in the child (AddressSanitizer's in
 // GCC 12 does not).
-static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
+[[noreturn]] static void cleanup_main(int input, const struct cgroup_tree *tree)
 {
     char byte;
     sigset_t all;

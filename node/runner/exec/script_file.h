@@ -7,7 +7,6 @@
 #ifndef NODE_RUNNER_EXEC_SCRIPT_FILE_H
 #define NODE_RUNNER_EXEC_SCRIPT_FILE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct run_id;

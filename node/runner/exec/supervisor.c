@@ -435,7 +435,7 @@ static bool supervise(struct supervision *self)
     }
 }
 
-_Noreturn void supervisor_main(void)
+[[noreturn]] void supervisor_main(void)
 {
     sigset_t set;
     int files[SUPERVISOR_FILE_COUNT];

@@ -23,6 +23,6 @@
 // Starts a supervisor, which the caller must reap. Returns false and sets errno on failure.
 bool supervisor_launch(pid_t *ret_pid, int *ret_socket) WARN_UNUSED;
 // The entry point of a program whose only argument is SUPERVISOR_ARGUMENT.
-_Noreturn void supervisor_main(void);
+[[noreturn]] void supervisor_main(void);
 
 #endif

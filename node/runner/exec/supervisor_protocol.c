@@ -117,7 +117,7 @@ void supervisor_mask_names(struct supervisor_report *report, struct masker *mask
 // A request is copied as it lies in memory: one block {size, bytes} for each pointer that is not NULL. The
 // same walk measures it, writes it, and points its copy at the blocks.
 
-enum { ALIGNMENT = _Alignof(max_align_t) };
+enum { ALIGNMENT = alignof(max_align_t) };
 
 struct walk {
     enum { MEASURING, WRITING, READING } mode;
@@ -223,7 +223,7 @@ enum { CONTROL_SIZE = CMSG_SPACE(SUPERVISOR_FILE_COUNT * sizeof(int)) };
 
 bool supervisor_send(int socket, enum supervisor_command command, const int *files)
 {
-    _Alignas(struct cmsghdr) char control[CONTROL_SIZE] = {0};
+    alignas(struct cmsghdr) char control[CONTROL_SIZE] = {0};
     uint8_t byte = (uint8_t)command;
     struct msghdr message = {.msg_iov = &(struct iovec){&byte, 1}, .msg_iovlen = 1};
     if (files) {
@@ -240,7 +240,7 @@ bool supervisor_send(int socket, enum supervisor_command command, const int *fil
 
 int supervisor_receive(int socket, int ret_files[SUPERVISOR_FILE_COUNT])
 {
-    _Alignas(struct cmsghdr) char control[CONTROL_SIZE] = {0};
+    alignas(struct cmsghdr) char control[CONTROL_SIZE] = {0};
     uint8_t byte = 0;
     struct msghdr message = {.msg_iov = &(struct iovec){&byte, 1},
                              .msg_iovlen = 1,

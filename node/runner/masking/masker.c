@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-_Static_assert(sizeof MASKER_MARK - 1 <= MASKER_SIZE_MIN, "masker_apply relies on text never growing");
+static_assert(sizeof MASKER_MARK - 1 <= MASKER_SIZE_MIN, "masker_apply relies on text never growing");
 
 struct pattern {   // followed by its bytes, and padding to a multiple of this struct
     uint32_t next; // in the list of a prefix, or 0

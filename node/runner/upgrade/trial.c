@@ -21,8 +21,8 @@
 #define DATABASE "katydid.db"
 #define COPY     DATABASE "-old"
 
-_Static_assert(UPGRADE_STATE_FORMAT_MAX == 2,
-               "a trial must write the state in the format that it has inherited");
+static_assert(UPGRADE_STATE_FORMAT_MAX == 2,
+              "a trial must write the state in the format that it has inherited");
 
 enum { HANG_S = 60, RESCUE_S = 5, HANDLER_STACK_SIZE = 256 << 10 };
 

@@ -33,6 +33,6 @@ struct watch_report {
     uint8_t entries[WATCH_REPORT_ENTRIES_SIZE];
 };
 
-_Static_assert(sizeof(struct watch_report) <= PIPE_BUF, "a report must fit in one atomic pipe write");
+static_assert(sizeof(struct watch_report) <= PIPE_BUF, "a report must fit in one atomic pipe write");
 
 #endif

@@ -13,7 +13,7 @@ enum { ATTACKER_FILE_COUNT_MAX = 16 };
 // Appends the contents of a file to `out`. Exits on error.
 void attacker_read(const char *path, struct buffer *out);
 // Prints an error and exits with status 9, which means that the attack could not be carried out.
-_Noreturn PRINTF_LIKE(1, 2) void attacker_fail(const char *text, ...);
+[[noreturn]] PRINTF_LIKE(1, 2) void attacker_fail(const char *text, ...);
 
 struct attacker_link {
     int fd;

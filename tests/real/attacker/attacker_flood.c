@@ -91,7 +91,7 @@ static void (*const ATTACKS[])(struct attacker_link *link) = {
     flood_reconcile, flood_history, send_garbage, flood_authority, send_garbage, send_bogus_relays,
 };
 
-static _Noreturn void pester_once(char **argv, size_t attack)
+[[noreturn]] static void pester_once(char **argv, size_t attack)
 {
     struct attacker_link link;
     struct timeval timeout = {.tv_sec = LINK_TIMEOUT_S};

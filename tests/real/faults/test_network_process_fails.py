@@ -1,6 +1,5 @@
 # test_network_process_fails.py - an agent whose network process cannot start exits with an error.
 import os
-import sys
 
 import fleet
 import fleet_case
@@ -16,11 +15,11 @@ os.execv(sys.argv[1], sys.argv[1:])
 
 
 class NetworkProcessFails(fleet_case.FleetCase):
-    @needs.module("seccomp")
+    @needs.seccomp
     def test_exit_if_a_system_call_is_denied(self):
         node = self.fleet.node("one")
         node.init()
-        node.prefix = [sys.executable, "-c", DENY_FCHDIR]
+        node.prefix = [needs.SYSTEM_PYTHON, "-c", DENY_FCHDIR]
         node.start(wait=False)
         fleet.wait_until(lambda: not node.is_running(), 30, "the agent exits")
         self.assertEqual(node.agent.returncode, fleet.FAILED)

@@ -337,14 +337,14 @@ class Upgrade(fleet_case.FleetCase):
 
 
 class Platforms(unittest.TestCase):
-    @needs.program("clang")
+    @needs.program("clang-22")
     def test_each_released_binary_asks_for_its_own_architecture(self):
         sys.path.append(f"{fleet.ROOT}/tools/packaging")
         import cross
         source = re.sub("#include.*", "", Path(fleet.ROOT, "node/os/agent_program.c").read_text())
         for name in ("amd64", "arm64", "armhf", "riscv64"):
             target = cross.TARGETS[name]
-            text = subprocess.check_output(["clang", "-E", f"--target={target.triple}", *target.flags.split(), "-"], input=source, text=True)
+            text = subprocess.check_output(["clang-22", "-E", f"--target={target.triple}", *target.flags.split(), "-"], input=source, text=True)
             self.assertIn(name.upper(), re.findall(r"FEATURES_(\w+)", text))
 
 

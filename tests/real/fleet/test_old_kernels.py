@@ -1,16 +1,15 @@
 # test_old_kernels.py - nodes that have only the system calls of Linux 4.9 to 5.4 (lib/old_kernel.py).
 import os
-import sys
 
 import fleet
 import fleet_case
 import needs
 
-OLD_KERNEL = [sys.executable, "-B", os.path.join(os.path.dirname(fleet.__file__), "old_kernel.py")]
+OLD_KERNEL = [needs.SYSTEM_PYTHON, "-B", os.path.join(os.path.dirname(fleet.__file__), "old_kernel.py")]
 LEAK_DESCRIPTORS = ["bash", "-c", 'exec "$@" 7</etc/passwd 200</etc/passwd', "bash"]
 
 
-@needs.module("seccomp")
+@needs.seccomp
 class OldKernels(fleet_case.FleetCase):
     def node(self, version):
         node = self.fleet.node(f"linux-{version}")

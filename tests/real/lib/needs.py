@@ -17,6 +17,7 @@ import unittest
 import fleet
 import network
 
+SYSTEM_PYTHON = "/usr/bin/python3"
 UNPACKED = f"{fleet.ROOT}/build/unpacked/usr"  # tools/install-packages puts servers here, so that no service starts
 
 
@@ -85,6 +86,9 @@ home = Need("a home directory", lambda: os.path.isdir(pwd.getpwuid(os.geteuid())
 mounts = Need("root with mount namespaces", _can_mount)
 overlays = Need("root outside a container", _has_overlays)
 namespaces = Need("root with network namespaces and the program ip", lambda: not network.namespaces_missing())
+# libseccomp's binding is not on PyPI, so programs that import it run with SYSTEM_PYTHON.
+seccomp = Need("the package python3-seccomp", lambda: os.path.exists(SYSTEM_PYTHON) and subprocess.run(
+    [SYSTEM_PYTHON, "-c", "import seccomp"], capture_output=True, check=False).returncode == 0)
 descriptor_counts = Need("root or Linux 6.2", lambda: root.is_met() or os.stat("/proc/self/fd").st_size > 0)
 hooks = Need("a build with KATYDID_TESTING", _has_hooks)
 page = Need("a build with the web page", lambda: pathlib.Path(fleet.BINARY).with_name("page").joinpath("page.c").exists())

@@ -103,7 +103,7 @@ static void end_phase(const char *phase, uint64_t length_ms)
     run_for(length_ms - MIN_OF(length_ms, sim->now_ms - phase_ms));
     print_role(phase, "peer", 0, PEER_COUNT);
     printf("%s peer CPU %g\n", phase,
-           (double)peer_cpu_ns / PEER_COUNT / 1000 / (double)(sim->now_ms - phase_ms));
+           (double)peer_cpu_ns / (double)PEER_COUNT / 1000 / (double)(sim->now_ms - phase_ms));
     printf("%s peer longest_step %g\n", phase, (double)longest_step_ns / 1e6);
     print_role(phase, "worker", PEER_COUNT, sim->node_count);
     peer_cpu_ns = longest_step_ns = 0;

@@ -16,7 +16,7 @@ struct mixer { // hash state, stored in a crypto_generichash_state
     uint8_t block[BLOCK];
 };
 
-_Static_assert(sizeof(struct mixer) <= sizeof(crypto_generichash_state), "the mixer must fit");
+static_assert(sizeof(struct mixer) <= sizeof(crypto_generichash_state), "the mixer must fit");
 
 static uint64_t mix_word(uint64_t lane, uint64_t word)
 {

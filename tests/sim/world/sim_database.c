@@ -32,7 +32,7 @@ static bool has_one_partition(sqlite3 *connection)
     return database;
 }
 
-__typeof__(sqlite3_prepare_v3) __real_sqlite3_prepare_v3, __wrap_sqlite3_prepare_v3;
+typeof(sqlite3_prepare_v3) __real_sqlite3_prepare_v3, __wrap_sqlite3_prepare_v3;
 
 int __wrap_sqlite3_prepare_v3(sqlite3 *connection, const char *sql, int size, unsigned flags,
                               sqlite3_stmt **ret_statement, const char **ret_tail)

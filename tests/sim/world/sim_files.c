@@ -115,7 +115,7 @@ void sim_files_truncate(int directory, const char *name, uint64_t kept_ms)
 
 // --- the redirected functions ---
 
-#define REDIRECT(name) __typeof__(name) __real_##name, __wrap_##name
+#define REDIRECT(name) typeof(name) __real_##name, __wrap_##name
 REDIRECT(append_log_open);
 REDIRECT(append_log_append);
 REDIRECT(append_log_append_buffered);

@@ -5,6 +5,6 @@
 #include <stdint.h>
 
 // Gives `member` without its const, which the comma operator drops from the type.
-#define FORCE(member) (*(__typeof__((void)0, (member)) *)(uintptr_t)(&(member)))
+#define FORCE(member) (*(typeof_unqual(member) *)(uintptr_t)(&(member)))
 
 #endif

@@ -5,8 +5,6 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_TEXTBOOK_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_TEXTBOOK_H
 
-#include <stdbool.h>
-
 enum { TEXTBOOK_JOB_COUNT_MAX = 24, TEXTBOOK_TURN_COUNT_MAX = 256 };
 
 enum textbook_rule {

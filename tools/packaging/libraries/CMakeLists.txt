@@ -1,6 +1,6 @@
 # Builds the static binary's libraries for musl, from the sources in INPUTS (inputs.py), and installs them in a sysroot.
 # Their own build systems are bypassed, because those spend most of their time probing the C library.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(libraries C)
 
 # library(NAME MODULE FOLDER [HEADERS ..] [SOURCES pattern..] [RECURSE pattern..] [INCLUDES ..] [DEFINES ..])

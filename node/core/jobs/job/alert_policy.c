@@ -22,8 +22,8 @@ enum { // byte offsets within an encoded alert
     // rate-limited
     UNDAMPED_COUNT = 2,
 };
-_Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
-               "an encoded alert must fill a cause hash exactly");
+static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
+              "an encoded alert must fill a cause hash exactly");
 
 static const struct backoff RETRY = {ALERT_RETRY_MS, ALERT_RETRY_MS_MAX};
 

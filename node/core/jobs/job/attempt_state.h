@@ -6,7 +6,6 @@
 #ifndef NODE_CORE_JOBS_JOB_ATTEMPT_STATE_H
 #define NODE_CORE_JOBS_JOB_ATTEMPT_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum attempt_state {

@@ -8,7 +8,6 @@
 #ifndef NODE_CORE_JOBS_JOB_FIXED_DELAY_H
 #define NODE_CORE_JOBS_JOB_FIXED_DELAY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

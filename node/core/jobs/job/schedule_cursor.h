@@ -7,7 +7,6 @@
 #ifndef NODE_CORE_JOBS_JOB_SCHEDULE_CURSOR_H
 #define NODE_CORE_JOBS_JOB_SCHEDULE_CURSOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct trigger_state;

@@ -7,7 +7,6 @@
 #ifndef NODE_CORE_JOBS_JOB_SERVICES_H
 #define NODE_CORE_JOBS_JOB_SERVICES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/ids.h"

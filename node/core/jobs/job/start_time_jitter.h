@@ -11,7 +11,6 @@
 #ifndef NODE_CORE_JOBS_JOB_START_TIME_JITTER_H
 #define NODE_CORE_JOBS_JOB_START_TIME_JITTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

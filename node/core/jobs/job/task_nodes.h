@@ -8,7 +8,6 @@
 
 #include "proto/reason/reason.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct directory_node;

@@ -14,7 +14,6 @@
 #ifndef NODE_CORE_JOBS_JOB_ZONE_AGREEMENT_H
 #define NODE_CORE_JOBS_JOB_ZONE_AGREEMENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

@@ -39,10 +39,10 @@ struct batch { // items signed together
 };
 
 // job_at() relies on every item starting with its job name.
-_Static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job name must be first");
-_Static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job name must be first");
-_Static_assert(offsetof(struct ledger_skip, occurrence.job) == 0, "the job name must be first");
-_Static_assert(offsetof(struct ledger_cursor, job) == 0, "the job name must be first");
+static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job name must be first");
+static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job name must be first");
+static_assert(offsetof(struct ledger_skip, occurrence.job) == 0, "the job name must be first");
+static_assert(offsetof(struct ledger_cursor, job) == 0, "the job name must be first");
 
 static const char *job_at(const struct batch *batch, size_t index)
 {

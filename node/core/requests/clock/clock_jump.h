@@ -5,7 +5,6 @@
 #ifndef NODE_CORE_REQUESTS_CLOCK_CLOCK_JUMP_H
 #define NODE_CORE_REQUESTS_CLOCK_CLOCK_JUMP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct event_clock;

@@ -18,7 +18,6 @@
 #ifndef NODE_CORE_REQUESTS_INGEST_LATE_CLAIMS_H
 #define NODE_CORE_REQUESTS_INGEST_LATE_CLAIMS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct event_row;

@@ -20,8 +20,6 @@
 #include "node/core/requests/ingest/late_claims.h"
 #include "proto/base/base.h"
 
-#include <stdbool.h>
-
 struct event_row;
 struct ingest;
 

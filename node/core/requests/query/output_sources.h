@@ -11,8 +11,6 @@
 #ifndef NODE_CORE_REQUESTS_QUERY_OUTPUT_SOURCES_H
 #define NODE_CORE_REQUESTS_QUERY_OUTPUT_SOURCES_H
 
-#include <stdbool.h>
-
 struct answer;
 struct history_item;
 struct history_run;

@@ -245,7 +245,7 @@ void peer_query_state(struct ingest *ingest, struct answer *answer, struct messa
 void peer_query_latest(struct ingest *ingest, struct answer *answer)
 {
     const struct message_query message = {.type = MESSAGE_QUERY_STATUS, .failed = answer->failed};
-    struct node_id owner;
+    struct node_id owner = {};
     peer_query_state(ingest, answer, message, &owner, find_owner(ingest, answer, &owner));
 }
 

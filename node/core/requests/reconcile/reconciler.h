@@ -22,7 +22,6 @@
 #ifndef NODE_CORE_REQUESTS_RECONCILE_RECONCILER_H
 #define NODE_CORE_REQUESTS_RECONCILE_RECONCILER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ingest;

@@ -8,8 +8,6 @@
 #ifndef NODE_CORE_ROUTING_HANDLERS_EXPULSION_H
 #define NODE_CORE_ROUTING_HANDLERS_EXPULSION_H
 
-#include <stdbool.h>
-
 struct core;
 struct link;
 struct node_id;

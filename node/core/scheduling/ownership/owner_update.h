@@ -7,8 +7,6 @@
 #ifndef NODE_CORE_SCHEDULING_OWNERSHIP_OWNER_UPDATE_H
 #define NODE_CORE_SCHEDULING_OWNERSHIP_OWNER_UPDATE_H
 
-#include <stdbool.h>
-
 struct takeovers;
 
 // Queues all jobs for recomputing their owner (struct owners).

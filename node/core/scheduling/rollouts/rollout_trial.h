@@ -6,7 +6,6 @@
 #ifndef NODE_CORE_SCHEDULING_ROLLOUTS_ROLLOUT_TRIAL_H
 #define NODE_CORE_SCHEDULING_ROLLOUTS_ROLLOUT_TRIAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct frame;

@@ -14,7 +14,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_CONCURRENCY_POLICY_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_CONCURRENCY_POLICY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct attempts_row;

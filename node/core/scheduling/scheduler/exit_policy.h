@@ -9,8 +9,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_EXIT_POLICY_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_EXIT_POLICY_H
 
-#include <stdbool.h>
-
 struct run;
 struct schedule;
 

@@ -8,7 +8,6 @@
 
 #include "proto/base/name_validation.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

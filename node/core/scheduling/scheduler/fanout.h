@@ -14,7 +14,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_FANOUT_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_FANOUT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

@@ -5,7 +5,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_LAUNCH_REQUEST_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_LAUNCH_REQUEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hash;

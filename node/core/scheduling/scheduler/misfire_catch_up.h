@@ -12,7 +12,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_MISFIRE_CATCH_UP_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_MISFIRE_CATCH_UP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct definition;

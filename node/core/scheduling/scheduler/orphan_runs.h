@@ -12,7 +12,6 @@
 #include "proto/base/base.h"
 #include "proto/base/limits.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct event_output;

@@ -6,8 +6,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_PAYLOAD_WAIT_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_PAYLOAD_WAIT_H
 
-#include <stdbool.h>
-
 struct job;
 struct run;
 struct schedule;

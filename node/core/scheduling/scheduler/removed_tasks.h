@@ -6,7 +6,6 @@
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_REMOVED_TASKS_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_REMOVED_TASKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

@@ -24,7 +24,6 @@
 
 #include "proto/reason/reason.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct job;

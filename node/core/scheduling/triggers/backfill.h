@@ -12,7 +12,6 @@
 #include "proto/base/base.h"
 #include "proto/reason/reason.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hash;

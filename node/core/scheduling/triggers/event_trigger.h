@@ -4,7 +4,6 @@
 #define NODE_CORE_SCHEDULING_TRIGGERS_EVENT_TRIGGER_H
 
 #include "node/core/fleet/state/ingest_outcome.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 struct definition;

@@ -130,7 +130,7 @@ static bool has_owner(struct sim *sim, void *name)
 // Returns the longest time from the power cut of a job's owner until another node owns the job.
 static uint64_t longest_failover_ms(const char *letters, const char *prefer, bool cuts_last_too)
 {
-    enum { SEED_COUNT = 6 };
+    constexpr int SEED_COUNT = 6;
     char name[] = "job";
     uint64_t longest_ms = 0, sum_ms = 0;
     for (uint64_t seed = 1; seed <= SEED_COUNT; seed++) {

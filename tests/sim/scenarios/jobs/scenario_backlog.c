@@ -142,7 +142,7 @@ static void work_off(enum kind kind, enum disturbance disturbance, struct sim_jo
 
 static void work_off_all(struct sim_job job)
 {
-    for (unsigned i = 0; i < KIND_COUNT * DISTURBANCE_COUNT; i++)
+    for (unsigned i = 0; i < (unsigned)KIND_COUNT * DISTURBANCE_COUNT; i++)
         work_off(i % KIND_COUNT, i / KIND_COUNT, job);
 }
 

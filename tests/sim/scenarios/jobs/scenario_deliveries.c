@@ -315,7 +315,7 @@ static void every_request_runs_once_and_in_order(void **state)
     size_t wrong_count = 0;
     const uint64_t count = given   ? strtoull(given, NULL, 10)
                            : first ? 1
-                                   : PLACEMENT_COUNT * DISTURBANCE_COUNT;
+                                   : (unsigned)PLACEMENT_COUNT * DISTURBANCE_COUNT;
     for (uint64_t i = 0; i < count; i++)
         wrong_count += !run_combination(i + (first ? strtoull(first, NULL, 10) : 0));
     assert_int_equal(wrong_count, 0);

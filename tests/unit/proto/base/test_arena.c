@@ -2,7 +2,6 @@
 #include "proto/base/arena.h"
 
 #include <setjmp.h>
-#include <stdalign.h>
 #include <stdarg.h>
 #include <string.h>
 

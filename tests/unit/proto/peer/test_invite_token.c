@@ -279,8 +279,7 @@ static void a_tag_depends_on_the_fleet_and_the_key(void **state)
     struct fleet_id fleet = {0}, other_fleet = {.hash = {.b = {1}}};
     struct public_key key = {0}, other_key = {.b = {1}};
     uint8_t tags[3][TOKEN_TAG_SIZE];
-    _Static_assert((int)TOKEN_TAG_SIZE == (int)STREAM_TAG_SIZE,
-                   "the tag travels in a stream's first message");
+    static_assert((int)TOKEN_TAG_SIZE == (int)STREAM_TAG_SIZE, "the tag travels in a stream's first message");
     token_tag(&fleet, &key, tags[0]);
     token_tag(&other_fleet, &key, tags[1]);
     token_tag(&fleet, &other_key, tags[2]);

@@ -13,7 +13,7 @@
 
 enum { QUIET_MS = 1500 }; // longer than the watchdog's limit in these tests
 
-static _Noreturn void block_forever(int log, const char *step)
+[[noreturn]] static void block_forever(int log, const char *step)
 {
     sigset_t set;
     sigemptyset(&set);

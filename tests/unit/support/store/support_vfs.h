@@ -6,7 +6,6 @@
 #ifndef TESTS_UNIT_SUPPORT_STORE_SUPPORT_VFS_H
 #define TESTS_UNIT_SUPPORT_STORE_SUPPORT_VFS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
