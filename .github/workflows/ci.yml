@@ -40,6 +40,9 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # real.release_upgrade builds an earlier commit
+      - uses: actions/setup-node@v4 # Debian 12's is too old for the tests of the page
+        with:
+          node-version: 26
       - uses: actions/cache@v4
         with:
           path: /var/cache/ccache

@@ -11,8 +11,10 @@ import processes
 
 PAGE = os.path.join(os.path.dirname(fleet.BINARY), "page")
 CHROMIUM = shutil.which("chromium-headless-shell")
-PROGRAMS = needs.Need("node, chromium-headless-shell and playwright-core, which a build from the source archive does not fetch",
-                      lambda: shutil.which("node") and CHROMIUM and os.path.isdir(f"{PAGE}/node_modules/playwright-core"))
+HAS_NODE = ["node", "-e", "process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)"]
+PROGRAMS = needs.Need("Node.js 20 or later, chromium-headless-shell and playwright-core, which a build from the source archive does not fetch",
+                      lambda: shutil.which("node") and subprocess.call(HAS_NODE) == 0 and CHROMIUM
+                      and os.path.isdir(f"{PAGE}/node_modules/playwright-core"))
 PATIENCE_S = 30
 
 
