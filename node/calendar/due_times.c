@@ -140,6 +140,15 @@ bool due_search_trigger(const struct due *due, const struct trigger *trigger, in
     return is_found;
 }
 
+uint64_t due_count_range(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max)
+{
+    enum { PASS_COUNT = 3 }; // over the range: counting, finding the last one, listing
+    const uint64_t count = trigger_count_between(due->trigger, after_ms, until_ms, max, &(int64_t){});
+    const int64_t span_ms = trigger_is_cron(due->trigger) ? MAX_OF(until_ms - after_ms, 0) : 0;
+    due_add_steps(due, count + PASS_COUNT * (uint64_t)(span_ms / STEP_SPAN_MS));
+    return count;
+}
+
 // Returns `until_ms`, or the time at which `not_after` or `count` ends the schedule if that is earlier. Due
 // times are counted only as far as they are asked for, and only once.
 static int64_t clamp_to_end_ms(const struct due *due, int64_t until_ms)

@@ -101,6 +101,9 @@ uint64_t due_search_limit(const struct due *due);
 bool due_may_search(const struct due *due, uint64_t limit);
 // Adds the steps of all later lookups to *meter, which must outlive `due`.
 void due_set_meter(struct due *due, uint64_t *meter);
+// Like trigger_count_between() for the trigger alone, without the job's limits. Adds the steps for that, and
+// for then listing as many due times with trigger_next().
+uint64_t due_count_range(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max);
 // Returns the cost of compiling all triggers of the definition; 0 if it has no cron expression.
 uint64_t due_compile_steps(const struct definition *definition);
 

@@ -84,8 +84,9 @@ struct attempts_row { // one occurrence and its attempts
     // Highest status of any result or skip record, or LEDGER_OPEN. A retry may overturn it, so other modules
     // ask run_outcome.h.
     PRIVATE_TO(attempts, enum ledger_status, status);
-    enum ledger_status skip; // highest status of any skip record; if set, no further attempt starts
-    bool is_provisional;     // the only record is a provisional skip record (attempts_is_provisional)
+    enum ledger_status skip;  // highest status of any skip record; if set, no further attempt starts
+    bool is_provisional;      // the only record is a provisional skip record (attempts_is_provisional)
+    bool is_backfill_checked; // on a backfill's first row; see backfill_complete()
     // The parts of `skip`. A record that an attempt did not get the votes is void if another node has run
     // that attempt.
     uint8_t firm_skip, vote_skip, vote_attempt;

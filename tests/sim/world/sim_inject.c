@@ -152,5 +152,5 @@ void sim_inject_repeat_causes(struct sim_node *node, const char *name)
 
 void sim_inject_repeat_requests(struct sim_node *node, const char *name)
 {
-    manual_runs_resume(&node->core->schedule, name);
+    manual_runs_resume(&node->core->schedule, get_job(node, name));
 }

@@ -96,7 +96,7 @@ static bool has_active_trigger(const struct job *job)
          state++)
         if (state->join || state->warning || (state->stream && state->stream->problem[0]))
             return true;
-    return job->events.awaits_boot || job->spec.has_alert_trigger;
+    return job->events.awaits_boot || job->events.awaits_backfills || job->spec.has_alert_trigger;
 }
 
 // Returns for how long the job needs no housekeeping, unless jobs_wake() is called.

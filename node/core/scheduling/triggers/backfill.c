@@ -18,6 +18,10 @@
 #include "proto/local/runner_frame.h"
 #include "proto/record/change_records.h"
 
+#define MODULE triggers
+
+enum { STEP_ROW_COUNT = 8 }; // searching this many rows of the attempt table counts as a calendar step
+
 struct backfill {
     struct schedule *schedule;
     struct job *job;
@@ -25,6 +29,7 @@ struct backfill {
     struct attempts_key key; // of the due time at hand
     int64_t until_ms;
     struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX];
+    uint64_t counts[LIMIT_TRIGGER_COUNT_MAX];      // of due times in the range
     struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for those without a calendar
 };
 
@@ -42,7 +47,7 @@ static uint64_t compile(struct backfill *backfill)
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const char *problem;
     uint64_t count = 0;
-    int64_t last_ms;
+    uint64_t *steps = &backfill->schedule->self->effort.calendar_steps;
     backfill->until_ms = MIN_OF(backfill->request->until_ms, backfill->schedule->self->wall_ms);
     if (backfill->until_ms < backfill->request->from_ms ||
         !run_version_init_trigger(&version, backfill->schedule->jobs, backfill->job, &backfill->key))
@@ -51,12 +56,16 @@ static uint64_t compile(struct backfill *backfill)
     const struct zone *zone = due_needs_zone(definition)
                                   ? zones_find(backfill->schedule->self, definition->zone, &problem)
                                   : zone_utc();
+    *steps += due_compile_steps(definition) + backfill->job->attempts.count / STEP_ROW_COUNT;
     for (size_t i = 0; zone && i < definition->trigger_count; i++) {
         backfill->ids[i] = trigger_id_at(definition, i);
-        if (backfill->ids[i].since <= backfill->request->stamp &&
-            !due_open(definition, i, zone, &backfill->triggers[i], &(struct trigger_error){0}))
-            count += trigger_count_between(due_trigger(backfill->triggers[i]), backfill->request->from_ms - 1,
-                                           backfill->until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
+        if (backfill->ids[i].since > backfill->request->stamp ||
+            due_open(definition, i, zone, &backfill->triggers[i], &(struct trigger_error){0}))
+            continue;
+        due_set_meter(backfill->triggers[i], steps);
+        backfill->counts[i] = due_count_range(backfill->triggers[i], backfill->request->from_ms - 1,
+                                              backfill->until_ms, BACKFILL_COUNT_MAX + 1);
+        count += backfill->counts[i];
     }
     return count <= BACKFILL_COUNT_MAX ? count : 0;
 }
@@ -80,20 +89,26 @@ static void settle_due(const struct backfill *backfill, bool may_claim)
                                                        .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
 }
 
-// Claims the compiled due times that have no record.
+// Claims the compiled due times that have no record. It searches for none beyond the last, which may be
+// centuries away.
 static void settle(struct backfill *backfill, bool may_claim)
 {
+    const size_t known_count = backfill->job->attempts.count;
     for (size_t i = 0; i < COUNT_OF(backfill->triggers); i++) {
         backfill->key.trigger = backfill->ids[i].number;
         backfill->key.schedule_version = backfill->ids[i].schedule_version;
         backfill->key.due_ms = backfill->request->from_ms - 1;
-        while (
-            backfill->triggers[i] &&
-            trigger_next(due_trigger(backfill->triggers[i]), backfill->key.due_ms, &backfill->key.due_ms) &&
-            backfill->key.due_ms <= backfill->until_ms)
-            settle_due(backfill, may_claim);
+        for (uint64_t k = 0; k < backfill->counts[i]; k++)
+            if (trigger_next(due_trigger(backfill->triggers[i]), backfill->key.due_ms, &backfill->key.due_ms))
+                settle_due(backfill, may_claim);
     }
-    schedule_job(backfill->schedule, backfill->job);
+    if (backfill->job->attempts.count != known_count)
+        schedule_job(backfill->schedule, backfill->job);
+}
+
+bool backfill_must_wait(const struct schedule *schedule)
+{
+    return schedule->self->effort.calendar_steps >= SELF_CALENDAR_STEPS_MAX;
 }
 
 // Counts the job's backfill attempts that wait at the request of `key`.
@@ -152,20 +167,26 @@ struct reason backfill_begin(struct schedule *schedule, struct job *job, const s
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
                        const struct run_request *request)
 {
+    struct attempts_row *first = FIND_BY(job->attempts.items, job->attempts.count, key.cause, id);
+    while (first && run_kind_of_key(&first->key) != RUN_BACKFILL)
+        first = FIND_BY(first + 1, job->attempts.count - (size_t)(first + 1 - job->attempts.items), key.cause,
+                        id);
+    if (!first || first->is_backfill_checked)
+        return;
+    if (backfill_must_wait(schedule)) {
+        OWN(job, events).awaits_backfills = true;
+        jobs_wake(schedule->jobs, job);
+        return;
+    }
+    first->is_backfill_checked = true;
     const bool may_claim = schedule->self->wall_ms <= request->not_after_ms &&
                            schedule_can_claim(schedule, job) &&
                            stamp_wall_ms(request->stamp) >= evidence_horizon_ms(schedule->jobs, job) &&
                            !recovery_cancels_cause(schedule, job, request->stamp);
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        struct attempts_key key = job->attempts.items[i].key;
-        if (run_kind_of_key(&key) != RUN_BACKFILL || !hash_equal(&key.cause, id))
-            continue;
-        key.target = jobs_target(schedule->jobs, job);
-        CLEANUP(backfill_deinit) struct backfill backfill = {schedule, job, request, .key = key};
-        if (compile(&backfill))
-            settle(&backfill, may_claim);
-        return;
-    }
+    CLEANUP(backfill_deinit) struct backfill backfill = {schedule, job, request, .key = first->key};
+    backfill.key.target = jobs_target(schedule->jobs, job);
+    if (compile(&backfill))
+        settle(&backfill, may_claim);
 }
 
 void backfill_record_overtaken(struct schedule *schedule, struct job *job, const struct hash *id)

@@ -25,8 +25,11 @@ struct table_run_request;
 // in the range or too many), or a restricted key has used up one of its shares.
 struct reason backfill_begin(struct schedule *schedule, struct job *job,
                              const struct table_run_request *row) WARN_UNUSED;
+// Returns true if the current event has used up its calendar work, as thousands of requests can.
+bool backfill_must_wait(const struct schedule *schedule);
 // Sees to the rest of a backfill that has begun. Its claims take several records, of which an owner that dies
 // may pass on only the first. The others are claimed under the same schedule, or else recorded as missed.
+// Does so once, until manual_runs_resume(). If it must wait, triggers_scan() calls it again.
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
                        const struct run_request *request);
 // Records an unfinished backfill as missed after an edit has overtaken its request (job/run_version.h). One

@@ -30,6 +30,8 @@
 
 #include <string.h>
 
+#define MODULE triggers
+
 enum {
     // For this long after a request has expired, its run would still be in memory. Later the fleet is asked.
     CLOSE_MS = 300 * 1000,
@@ -147,6 +149,8 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
                                  const struct backlog_row *row)
 {
     enum { LAST_CHANCE_MS = 5000 };
+    if (backfill_must_wait(schedule) && jobs_find_request(schedule->jobs, &row->key.cause)->body.from_ms)
+        return REASON_WAITS_FOR_TURN;
     if (!is_command(job) || schedule->self->wall_ms >= row->expires_ms - LAST_CHANCE_MS)
         return REASON_NONE;
     const bool is_in_line =
@@ -345,9 +349,22 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
         list_request(schedule, job, row);
 }
 
-void manual_runs_resume(struct schedule *schedule, const char *job)
+void manual_runs_resume(struct schedule *schedule, struct job *job)
 {
+    for (size_t i = 0; i < job->attempts.count; i++)
+        job->attempts.items[i].is_backfill_checked = false;
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&schedule->self->table, job, RUN_REQUEST_RUN, row));)
+         (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_RUN, row));)
         manual_runs_execute(schedule, row);
+}
+
+void manual_runs_continue_backfills(struct schedule *schedule, struct job *job)
+{
+    JOBS_WORK_ON(schedule->jobs, job);
+    OWN(job, events).awaits_backfills = false;
+    for (const struct table_run_request *row = NULL;
+         backlog_is_responsible(job) && !job->events.awaits_backfills &&
+         (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_RUN, row));)
+        if (row->body.from_ms && !table_run_request_is_denied(row) && is_runnable(schedule, job, &row->body))
+            backfill_complete(schedule, job, &row->record->id.hash, &row->body);
 }

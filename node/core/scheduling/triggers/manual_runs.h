@@ -17,7 +17,8 @@ struct table_run_request;
 // Executes the request if it applies to this node and has not expired.
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row);
 // Executes the job's run requests that were waiting for an owner.
-void manual_runs_resume(struct schedule *schedule, const char *job);
+void manual_runs_resume(struct schedule *schedule, struct job *job);
+void manual_runs_continue_backfills(struct schedule *schedule, struct job *job); // that this has put off
 // Has the request recorded as cancelled if its job is deleted and it has no run.
 void manual_runs_record_deleted(struct schedule *schedule, const struct table_run_request *row);
 

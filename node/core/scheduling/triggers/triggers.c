@@ -49,6 +49,8 @@ static bool has_triggers(const struct schedule *schedule, const struct job *job)
 
 void triggers_scan(struct schedule *schedule, struct job *job)
 {
+    if (job->events.awaits_backfills)
+        manual_runs_continue_backfills(schedule, job);
     if (!has_triggers(schedule, job))
         return;
     JOBS_WORK_ON(schedule->jobs, job);
@@ -68,7 +70,7 @@ void triggers_list(struct schedule *schedule, struct job *job)
         return;
     backlog_rewind(&schedule->backlogs, job);
     inbox_upkeep_on_job(&schedule->sources->deliveries, job);
-    manual_runs_resume(schedule, job->name);
+    manual_runs_resume(schedule, job);
     if (!has_triggers(schedule, job))
         return;
     event_trigger_list(schedule, job);

@@ -47,7 +47,7 @@ static void submit(const struct run_request *request)
     struct support_record record = {0};
     record.id = support_sign_run_request(&core->keys.alice, request, &record.envelope);
     support_core_add_record(core, record);
-    manual_runs_resume(&core->schedule, "main/backup");
+    manual_runs_resume(&core->schedule, job);
     support_core_run_timers(core);
 }
 
@@ -56,7 +56,7 @@ static void run_request_is_executed_once(void **state)
     (void)state;
     const struct run_request request = request_of(RUN_REQUEST_RUN);
     submit(&request);
-    manual_runs_resume(&core->schedule, "main/backup"); // every new owner does this again
+    manual_runs_resume(&core->schedule, job); // every new owner does this again
     support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_MANUAL);
@@ -104,13 +104,13 @@ static void expired_request_is_recorded_as_missed(void **state)
     submit(&request);
     FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     support_core_advance(core, 10 * MINUTE_MS + 1999);
-    manual_runs_resume(&core->schedule, "main/backup");
+    manual_runs_resume(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     support_core_advance(core, 1);
-    manual_runs_resume(&core->schedule, "main/backup");
+    manual_runs_resume(&core->schedule, job);
     support_core_run_timers(core);
-    manual_runs_resume(&core->schedule, "main/backup");
+    manual_runs_resume(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.skip_count, 1);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
@@ -130,9 +130,39 @@ static void backfill_runs_the_requested_due_times(void **state)
         assert_int_equal(job->pending.items[i].key.due_ms, request.from_ms + i * MINUTE_MS);
         assert_true(run_kind_of_key(&job->pending.items[i].key) == RUN_BACKFILL);
     }
-    manual_runs_resume(&core->schedule, "main/backup");
+    manual_runs_resume(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(job->pending.count, 3);
+}
+
+static void backfills_wait_while_the_calendar_work_is_used_up(void **state)
+{
+    (void)state;
+    uint64_t *steps = &core->self.effort.calendar_steps;
+    support_core_advance(core, 60 * MINUTE_MS);
+    struct run_request request = request_of(RUN_REQUEST_RUN);
+    request.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
+    request.until_ms = SUPPORT_WALL_MS + 12 * MINUTE_MS;
+    *steps = SELF_CALENDAR_STEPS_MAX;
+    submit(&request);
+    assert_int_equal(job->attempts.count, 0);
+    *steps = 0;
+    support_core_advance(core, 1000);
+    support_core_run_timers(core);
+    assert_int_equal(job->attempts.count, 3);
+    assert_true(*steps > 0);
+
+    const struct attempts_key lost =
+        job->attempts.items[2].key; // as if its claim had not reached a new owner
+    attempts_remove(&job->attempts, &lost);
+    (void)jobs_remove_pending(&core->jobs, job, 2);
+    *steps = SELF_CALENDAR_STEPS_MAX;
+    manual_runs_resume(&core->schedule, job);
+    assert_int_equal(job->attempts.count, 2);
+    *steps = 0;
+    triggers_scan(&core->schedule, job);
+    assert_int_equal(job->attempts.count, 3);
+    assert_false(job->events.awaits_backfills);
 }
 
 static void oversized_backfill_is_not_started(void **state)
@@ -181,6 +211,7 @@ int main(void)
         TEST(request_for_other_node_or_incarnation_is_ignored),
         TEST(expired_request_is_recorded_as_missed),
         TEST(backfill_runs_the_requested_due_times),
+        TEST(backfills_wait_while_the_calendar_work_is_used_up),
         TEST(oversized_backfill_is_not_started),
         TEST(cancel_ends_active_and_pending_runs),
     };
