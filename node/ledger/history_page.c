@@ -153,6 +153,7 @@ static const struct history_item *top_of(const struct history_page_bucket *bucke
 const struct history_item *history_page_next(struct history_page *page)
 {
     struct history_page_bucket *newest = NULL;
+    // NOLINTNEXTLINE(*NullPointerArithm): the buckets are part of the page
     for (struct history_page_bucket *bucket = page->buckets; bucket < page->buckets + HISTORY_PAGE_BUCKETS;
          bucket++)
         if (top_of(bucket) && (!newest || history_time_ms(top_of(bucket)) > history_time_ms(top_of(newest))))

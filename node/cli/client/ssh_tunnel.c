@@ -133,6 +133,7 @@ static bool is_dropbear(void)
     dup2(stream, STDIN_FILENO);
     dup2(stream, STDOUT_FILENO);
     if (!is_first) {
+        // NOLINTNEXTLINE(*StdCLibraryFunctions): without /dev/null, ssh keeps our stderr
         dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
         setsid(); // BatchMode does not reach the ssh of a jump host
     }

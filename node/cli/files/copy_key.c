@@ -83,6 +83,7 @@ static void delete_expired(const struct session *session)
         return;
     for (const struct dirent *entry; (entry = readdir(folder));)
         if (transient_has_expired(entry->d_name, clock_wall_ms()))
+            // NOLINTNEXTLINE(*StdCLibraryFunctions): dirfd() of an open folder cannot fail
             unlinkat(dirfd(folder), entry->d_name, 0);
     closedir(folder);
 }

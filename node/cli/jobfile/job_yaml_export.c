@@ -39,6 +39,7 @@ static void print_record(struct buffer *out, const struct job_key *key, const vo
     if (!is_map)
         buffer_add(out, value.data, value.size);
     else if (!key->subkey)
+        // NOLINTNEXTLINE(*NullPointerArithm): such a map has a nested key
         buffer_add_format(out, "{%.*s}", (int)nested.size - 2, (const char *)nested.data + 2);
     else if (value.size)
         buffer_add_format(out, "{%s: %.*s%.*s}", key->subkey, (int)value.size, (const char *)value.data,

@@ -429,6 +429,7 @@ const struct history_run *api_run_on_node(const struct api *api, const struct hi
     const struct history_run *deciding = history_deciding_run(row), *last = NULL;
     if (!deciding || !name[0] || strcmp(fleet_node_name(api->fleet, &deciding->executor), name) == 0)
         return deciding;
+    // NOLINTNEXTLINE(*NullPointerArithm): `deciding` is one of the runs
     for (const struct history_run *run = row->runs; run < row->runs + row->run_count; run++)
         if (history_may_have_executed(row, run) && (!last || run->attempt > last->attempt) &&
             strcmp(fleet_node_name(api->fleet, &run->executor), name) == 0)
