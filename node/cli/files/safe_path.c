@@ -342,17 +342,8 @@ int safe_path_open_file(const char *text)
     return -1;
 }
 
-int safe_path_check_found(const char *folder, const char *path, const char *remedy)
-{
-    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_CLOEXEC);
-    struct stat file;
-    if (fd >= 0 &&
-        (safe_path_is_drop_folder(fd) || (lstat(path, &file) == 0 && safe_path_is_planted(fd, &file))))
-        return print_failure("%s: another user may have put this into the shared folder; %s", path, remedy);
-    return COMMAND_DONE;
-}
-
-bool safe_path_is_planted_folder(const char *folder)
+// Returns true if another user has made `folder`, or one above it, inside a folder like /tmp.
+static bool is_planted_folder(const char *folder)
 {
     CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
     struct stat status, above;
@@ -366,6 +357,16 @@ bool safe_path_is_planted_folder(const char *folder)
             return true;
     }
     return false;
+}
+
+int safe_path_check_found(const char *folder, const char *path, const char *remedy)
+{
+    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_CLOEXEC);
+    struct stat file;
+    if (fd >= 0 && (safe_path_is_drop_folder(fd) || is_planted_folder(folder) ||
+                    (lstat(path, &file) == 0 && safe_path_is_planted(fd, &file))))
+        return print_failure("%s: another user may have put this into the shared folder; %s", path, remedy);
+    return COMMAND_DONE;
 }
 
 int safe_path_load(const char *text, size_t size_max, struct buffer *out)

@@ -53,11 +53,9 @@ int safe_path_open_file(const char *text) WARN_UNUSED;
 int safe_path_load(const char *text, size_t size_max,
                    struct buffer *out) WARN_UNUSED; // the same for file_load()
 // Fails if `path`, which katydid has found in `folder` by itself, may be another user's choice: the folder is
-// like /tmp, or the entry is planted. Returns a command_status, and prints the error with `remedy`.
+// like /tmp, another user has made it in such a folder, or the entry is planted. Returns a command_status,
+// and prints the error with `remedy`.
 int safe_path_check_found(const char *folder, const char *path, const char *remedy) WARN_UNUSED;
-// Returns true if another user has made the existing `folder` inside a shared one, like /tmp, and so chooses
-// what is in it.
-bool safe_path_is_planted_folder(const char *folder);
 // Returns true if only this user, root or the caller of sudo can have made the link `name` in `folder`.
 bool safe_path_has_own_link(int folder, const char *name);
 // For dry runs: returns 0 if this user can add entries to `folder`, or if that is -1; otherwise -errno.

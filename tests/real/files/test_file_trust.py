@@ -33,6 +33,15 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("d/kept: this file was not requested", self.sh("katydid fetch j", 1))
         self.sh("test ! -e fetched-j/d/kept; katydid fetch j --expect d; test -e fetched-j/d/kept -a ! -e d")
 
+    @needs.root
+    def test_no_other_user_chooses_the_jobs_of_a_folder(self):
+        self.sh("mkdir -m 1777 tmp; mkdir -p tmp/made/jobs; echo '@daily date' >tmp/planted")
+        self.sh("echo '{katydid: 1, jobs: {j: {run: [date]}}}' >tmp/made/jobs/j.yaml; katydid apply tmp/made/jobs $U --dry-run")
+        self.sh("chown -R nobody tmp/made tmp/planted")
+        for command in "apply tmp/made/jobs", "import crontab tmp":
+            self.assertIn("another user may have put", self.sh(f"katydid {command} $U", 1))
+        self.sh("katydid apply tmp/made/jobs/j.yaml $U; katydid import crontab tmp/planted $U")
+
     def test_fetch_of_a_run_id_needs_a_new_folder_or_typed_names(self):
         self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait")
         run = self.a.ask("runs", "j")["items"][0]["run"]

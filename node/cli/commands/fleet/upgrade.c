@@ -56,7 +56,8 @@ static int load(struct release *release, const char *name, struct buffer *out)
 {
     const char *path = arena_text_format(&release->arena, "%s/%s", release->folder, name);
     const size_t before = out->size;
-    RETURN_IF_ERROR(safe_path_check_found(release->folder, path, "move the release to a folder of its own"));
+    RETURN_IF_ERROR(
+        safe_path_check_found(release->folder, path, "check the release, and copy it to a new folder"));
     int error = safe_path_load(path, UPGRADE_STEP_SIZE_MAX, out);
     if (!error)
         error = out->size > UPGRADE_STEP_SIZE_MAX ? -EFBIG : out->size == before ? -ENODATA : 0;
@@ -222,10 +223,6 @@ int commands_upgrade(const struct command_line *line)
                               .arena.ceiling = SIZE_MAX,
                               .words = {SPAWN_OWN_PROGRAM, HOT_UPGRADE_STEP},
                               .word_count = HEAD_COUNT};
-    if (safe_path_is_planted_folder(release.folder))
-        return print_failure("%s is another user's, inside a shared folder; check the release, and copy it "
-                             "to a folder of your own",
-                             release.folder);
     RETURN_IF_ERROR(load(&release, "SHA256SUMS", &release.sums));
     for (enum features_platform platform = FEATURES_AMD64; platform < FEATURES_PLATFORM_COUNT; platform++)
         RETURN_IF_ERROR(add_binary(&release, platform));

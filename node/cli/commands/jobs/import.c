@@ -13,6 +13,7 @@
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/import_switch.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/import/cron/anacrontab.h"
 #include "node/cli/import/cron/crontab_location.h"
 #include "node/cli/import/cron/run_parts.h"
@@ -101,13 +102,16 @@ static const char *why_ignored(const struct task *task, const char *path, bool i
     return is_program && access(path, X_OK) != 0 ? "not executable, so run-parts does not run it" : NULL;
 }
 
-// Imports one file of a directory. If `expression` is set, the file is a script to run on that schedule (as
-// in /etc/cron.daily); otherwise it is a crontab.
-static int import_entry(struct task *task, const char *path, const char *expression)
+// Imports one file of a directory. In one like /etc/cron.daily it is a script to run on that schedule;
+// otherwise it is a crontab.
+static int import_entry(struct task *task, const char *folder, const char *path)
 {
+    const char *expression = run_parts_schedule(folder);
     struct crontab_job_source source = task->source;
     const char *why = why_ignored(task, path, expression != NULL);
     source.path = path;
+    if (!why && crontab_location_of(path) == CRONTAB_LOCATION_ELSEWHERE) // cron's own spool is sticky too
+        RETURN_IF_ERROR(safe_path_check_found(folder, path, "name the files that you mean"));
     if (why)
         crontab_import_skip(&task->import, path, why);
     else if (expression)
@@ -124,7 +128,7 @@ static int import_folder(struct task *task, const char *folder)
     for (int i = 0; i < count; i++) {
         AUTO_FREE char *path = print_new("%s/%s", folder, entries[i]->d_name);
         if (status == COMMAND_DONE)
-            status = import_entry(task, path, run_parts_schedule(folder));
+            status = import_entry(task, folder, path);
         free(entries[i]);
     }
     free(entries);
