@@ -10,7 +10,7 @@ function(check_c23 ret_is_met program)
 endfunction()
 
 if(NOT CMAKE_C_COMPILER AND NOT DEFINED ENV{CC} AND NOT CMAKE_TOOLCHAIN_FILE)
-    find_program(CMAKE_C_COMPILER NAMES cc gcc clang clang-22 clang-19 VALIDATOR check_c23)
+    find_program(CMAKE_C_COMPILER NAMES cc gcc clang clang-19 clang-22 VALIDATOR check_c23)
     if(NOT CMAKE_C_COMPILER)
         message(FATAL_ERROR "no compiler for C23 was found: install GCC 14 or clang 19, or a later one, or set CC. "
                             "On Debian, `tools/install-packages build` does that.")
