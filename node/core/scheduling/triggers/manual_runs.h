@@ -10,6 +10,7 @@
 
 #include "proto/reason/reason.h"
 
+struct job;
 struct schedule;
 struct self;
 struct table_run_request;
