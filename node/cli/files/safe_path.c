@@ -261,6 +261,8 @@ static bool step(struct safe_path *path, bool follows)
         return !follows || follow(path, fd, &status);
     if (path->use >= SAFE_PATH_WRITE && safe_path_is_planted_at(path->folder, fd, &status))
         return refuse(path, SAFE_PATH_PLANTED);
+    if (path->is_searched && parent.st_mode & S_ISVTX && safe_path_is_planted(path->folder, &status))
+        return refuse(path, SAFE_PATH_PLANTED);
     return !S_ISDIR(status.st_mode) || enter(path, fd, ".");
 }
 
@@ -342,29 +344,21 @@ int safe_path_open_file(const char *text)
     return -1;
 }
 
-// Returns true if another user has made `folder`, or one above it, inside a folder like /tmp.
-static bool is_planted_folder(const char *folder)
-{
-    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    struct stat status, above;
-    for (int depth = 0; fd >= 0 && depth < PATH_MAX / 2; depth++) { // up to the top, if that can be reached
-        if (!inspect(&(struct safe_path){.is_for_user = true}, fd, &status) || is_top(&status))
-            break;
-        const int parent = openat(fd, "..", O_PATH | O_CLOEXEC);
-        close(fd);
-        fd = parent;
-        if (fd >= 0 && fstat(fd, &above) == 0 && above.st_mode & S_ISVTX && safe_path_is_planted(fd, &status))
-            return true;
-    }
-    return false;
-}
-
 int safe_path_check_found(const char *folder, const char *path, const char *remedy)
 {
-    CLEANUP(file_close_fd) int fd = open(folder, O_PATH | O_CLOEXEC);
+    CLEANUP(safe_path_close)
+    struct safe_path found = {.use = SAFE_PATH_READ, .is_for_user = true, .is_searched = true, .folder = -1};
     struct stat file;
-    if (fd >= 0 && (safe_path_is_drop_folder(fd) || is_planted_folder(folder) ||
-                    (lstat(path, &file) == 0 && safe_path_is_planted(fd, &file))))
+    // From the top, since the working directory may be planted too. A user need not be able to enter those
+    // above it.
+    AUTO_FREE char *here = *folder == '/' ? NULL : getcwd(NULL, 0);
+    if ((here && !walk(&found, here, false) && errno == EPERM) || !walk(&found, folder, false))
+        return print_failure("%s: %s", folder, found.error);
+    if (strcmp(found.name, ".") != 0)
+        return print_failure("%s: %s", folder,
+                             strerror(file_exists(found.folder, found.name) ? ENOTDIR : ENOENT));
+    if (safe_path_is_drop_folder(found.folder) ||
+        (lstat(path, &file) == 0 && safe_path_is_planted(found.folder, &file)))
         return print_failure("%s: another user may have put this into the shared folder; %s", path, remedy);
     return COMMAND_DONE;
 }

@@ -30,6 +30,7 @@ struct safe_path {
     int (*on_created)(void *context, int folder); // may be NULL; returns 0 or -errno
     void *context;
     bool is_for_user;    // on the operator's machine: what the caller of sudo owns counts as this user's
+    bool is_searched;    // refuses a folder on the way that another user has made in one like /tmp
     bool begins_private; // the first folder of a relative path is created with mode 0700, and nobody else's
                          // is used
 
@@ -53,8 +54,9 @@ int safe_path_open_file(const char *text) WARN_UNUSED;
 int safe_path_load(const char *text, size_t size_max,
                    struct buffer *out) WARN_UNUSED; // the same for file_load()
 // Fails if `path`, which katydid has found in `folder` by itself, may be another user's choice: the folder is
-// like /tmp, another user has made it in such a folder, or the entry is planted. Returns a command_status,
-// and prints the error with `remedy`.
+// like /tmp, another user has made it in such a folder, or the entry is planted. Pass the folder as `path`
+// before listing it. Others cannot rename what has passed, unless a folder lacks the sticky bit. Returns a
+// command_status, and prints the error with `remedy`.
 int safe_path_check_found(const char *folder, const char *path, const char *remedy) WARN_UNUSED;
 // Returns true if only this user, root or the caller of sudo can have made the link `name` in `folder`.
 bool safe_path_has_own_link(int folder, const char *name);

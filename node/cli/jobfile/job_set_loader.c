@@ -237,6 +237,7 @@ static int is_job_file(const struct dirent *entry)
 static int add_folder(struct job_set *set, const char *folder, const struct job_schema_context *context)
 {
     struct dirent **entries;
+    RETURN_IF_ERROR(safe_path_check_found(folder, folder, "name the files that you mean"));
     const int count = scandir(folder, &entries, is_job_file, alphasort);
     int status = COMMAND_DONE;
     if (count < 0)

@@ -40,7 +40,9 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("chown -R nobody tmp/made tmp/planted")
         for command in "apply tmp/made/jobs", "import crontab tmp":
             self.assertIn("another user may have put", self.sh(f"katydid {command} $U", 1))
-        self.sh("katydid apply tmp/made/jobs/j.yaml $U; katydid import crontab tmp/planted $U")
+        self.sh("cd tmp/made; katydid apply jobs $U", 1)
+        self.sh("katydid apply tmp/made/jobs/j.yaml $U --source ci; katydid import crontab tmp/planted $U; rm tmp/made/jobs/*")
+        self.assertIn("another user may have put", self.sh("katydid apply tmp/made/jobs --source ci --prune --yes", 1))
 
     def test_fetch_of_a_run_id_needs_a_new_folder_or_typed_names(self):
         self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait")

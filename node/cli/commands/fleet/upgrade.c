@@ -12,6 +12,7 @@
 #include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/jobfile/job_file_yaml_tree.h"
+#include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -223,9 +224,11 @@ int commands_upgrade(const struct command_line *line)
                               .arena.ceiling = SIZE_MAX,
                               .words = {SPAWN_OWN_PROGRAM, HOT_UPGRADE_STEP},
                               .word_count = HEAD_COUNT};
-    RETURN_IF_ERROR(load(&release, "SHA256SUMS", &release.sums));
-    for (enum features_platform platform = FEATURES_AMD64; platform < FEATURES_PLATFORM_COUNT; platform++)
-        RETURN_IF_ERROR(add_binary(&release, platform));
+    if (job_set_is_folder(release.folder)) {
+        RETURN_IF_ERROR(load(&release, "SHA256SUMS", &release.sums));
+        for (enum features_platform platform = FEATURES_AMD64; platform < FEATURES_PLATFORM_COUNT; platform++)
+            RETURN_IF_ERROR(add_binary(&release, platform));
+    }
     if (!release.content.size)
         return print_failure("%s is not a folder with binaries named like katydid-amd64 or katydid-arm64",
                              release.folder);
