@@ -33,9 +33,12 @@
 
 bool schedule_run_due(struct schedule *schedule)
 {
-    const uint64_t *steps = &schedule->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
+    // Beyond the second limit, schedule_job() makes a job due at once, so the loop would wake it over and
+    // over.
+    const uint64_t *steps = &schedule->self->effort.calendar_steps,
+                   steps_max = MIN_OF(*steps + SELF_CALENDAR_STEPS, (uint64_t)SELF_CALENDAR_STEPS_MAX);
     struct heap_entry first;
-    for (int i = 0; i < SCHEDULE_STEP_JOBS && *steps < steps_max; i++) {
+    for (int i = 0; i < SCHEDULE_STEP_JOBS && (*steps < steps_max || !i); i++) {
         if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
             return false;
         struct job *job = schedule->jobs->by_index[first.index];

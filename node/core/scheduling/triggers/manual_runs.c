@@ -365,6 +365,7 @@ void manual_runs_continue_backfills(struct schedule *schedule, struct job *job)
     for (const struct table_run_request *row = NULL;
          backlog_is_responsible(job) && !job->events.awaits_backfills &&
          (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_RUN, row));)
-        if (row->body.from_ms && !table_run_request_is_denied(row) && is_runnable(schedule, job, &row->body))
+        if (row->body.from_ms && !table_run_request_is_denied(row) && concerns(schedule, job, &row->body) &&
+            is_runnable(schedule, job, &row->body))
             backfill_complete(schedule, job, &row->record->id.hash, &row->body);
 }

@@ -217,6 +217,20 @@ static void start_queued_past_its_window_is_missed(void **state)
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
 }
 
+// Each woken job is then due again at once, so the loop would never run out of jobs.
+static void only_one_job_is_woken_once_the_calendar_work_is_used_up(void **state)
+{
+    (void)state;
+    const struct definition other = support_definition("other");
+    struct job *jobs[] = {job_at(&every_minute), support_core_job(core, &other)};
+    for (uint8_t i = 0; i < COUNT_OF(jobs); i++)
+        schedule_run_request(&core->schedule, jobs[i], &(struct hash){{7, i}}, 0);
+    support_core_advance(core, SECOND_MS);
+    core->self.effort.calendar_steps = SELF_CALENDAR_STEPS_MAX;
+    assert_true(schedule_run_due(&core->schedule));
+    assert_int_equal(jobs[0]->pending.queued_count + jobs[1]->pending.queued_count, 1);
+}
+
 static void repeated_run_request_starts_once(void **state)
 {
     (void)state;
@@ -305,6 +319,7 @@ int main(void)
         SUPPORT_CORE_TEST(node_at_its_process_limit_starts_no_more),
         SUPPORT_CORE_TEST(more_jobs_than_a_step_can_wake_stay_due),
         SUPPORT_CORE_TEST(start_queued_past_its_window_is_missed),
+        SUPPORT_CORE_TEST(only_one_job_is_woken_once_the_calendar_work_is_used_up),
         SUPPORT_CORE_TEST(repeated_run_request_starts_once),
         SUPPORT_CORE_TEST(cancel_spares_runs_that_are_not_due_yet),
         SUPPORT_CORE_TEST(claim_for_an_old_schedule_is_skipped),
