@@ -177,7 +177,9 @@ static bool exceeds_author(const struct signer *signer, const struct gate_origin
     const struct permission_request request = permission_for_definition(definition);
     const struct scope *scope =
         gate_is_adopted(signer, origin) ? permission_find_scope(&signer->trust->log, &origin->key) : NULL;
-    return scope && !origin->is_denied && !permission_is_in_scope(scope, &request);
+    return scope && !origin->is_denied &&
+           (!permission_is_in_scope(scope, &request) ||
+            (definition_allows_workers(definition) && permission_find_foreign_source(scope, definition)));
 }
 
 int gate_pass_job(const struct signer *signer, const struct gate_origin *base,

@@ -65,6 +65,11 @@ class Gate(fleet_case.FleetCase):
         self.node.run(*edit)
         self.node.run("revert", "job")
 
+    def test_moving_a_job_to_workers_asks_if_its_author_may_not(self):
+        guest = "--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)
+        self.node.add("lab/x", *guest, "--event", "main/*", "--", "true")
+        self.node.run("set", "lab/x", "--workers", *self.refused("main/*", "set", "lab/x", "--workers"))
+
     def test_an_event_names_its_key_in_the_log(self):
         self.node.run("--operator", self.node.operator("bob"), "emit", "go", "--data", "marker")
         fleet.wait_until(lambda: re.search(r"audit: .* bob .* emitted main/go with 6 bytes", self.node.log_text()), 10, "it is logged")
