@@ -127,8 +127,8 @@ class CommandLine(fleet_case.FleetCase):
         self.assertEqual(shown.count("(blackout until"), 5)
         self.assertNotIn("first outside", shown)
         self.assertIn("(blackout until", added)
-        monday = self.one.run("next", "day", "--from", "2027-01-04", "--count", "2").stdout
-        self.assertIn("first outside a blackout: Sat 2027-01-09 12:00:00 UTC", monday)
+        monday = self.one.run("next", "day", "--from", "2055-01-04", "--count", "2").stdout
+        self.assertIn("first outside a blackout: Sat 2055-01-09 12:00:00 UTC", monday)
         self.assertEqual(len(self.one.ask("next", "day", "--count", "7")), 7)
 
     def test_job_that_is_never_due_gets_a_warning(self):
@@ -260,8 +260,8 @@ class CommandLine(fleet_case.FleetCase):
         self.assertEqual(len(times), 3)
         self.assertEqual(times[0], self.one.ask("jobs")[2]["next"])
         self.one.run("next", "nothing", status=fleet.NOT_FOUND)
-        self.assertEqual(self.one.ask("next", "30 2 * * *", "--zone", "Europe/Berlin", "--from", "2027-03-27T12:00",
-                                      "--count", "2"), ["2027-03-28T01:00:00.000Z", "2027-03-29T00:30:00.000Z"])
+        self.assertEqual(self.one.ask("next", "30 2 * * *", "--zone", "Europe/Berlin", "--from", "2055-03-27T12:00",
+                                      "--count", "2"), ["2055-03-28T01:00:00.000Z", "2055-03-29T00:30:00.000Z"])
 
     def test_a_log_is_followed_to_its_end(self):
         self.one.add("slow", "--every", "1h", "--shell", "for i in 1 2 3; do echo $i; sleep 0.5; done")

@@ -14,7 +14,7 @@ jobs:
   twice: {cron: "30 2 * * *", overlap: twice, shell: "true"}
   noon: {cron: "0 12 * * *", shell: "true"}
 """
-GAP, OVERLAP = "2027-03-28 02:30", "2027-10-31 02:30"
+GAP, OVERLAP = "2055-03-28 02:30", "2055-10-31 02:30"
 
 
 class Times(fleet_case.FleetCase):
@@ -26,21 +26,21 @@ class Times(fleet_case.FleetCase):
         return self.one.run("why", *arguments).stdout
 
     def test_a_time_is_read_and_shown_in_the_zone_of_the_job(self):
-        output = self.why("noon", "2027-01-10 12:00")
-        self.assertIn("due Sun 2027-01-10 12:00:00 CET", output)
+        output = self.why("noon", "2055-01-10 12:00")
+        self.assertIn("due Sun 2055-01-10 12:00:00 CET", output)
         self.assertIn("Europe/Berlin", output)
-        self.assertEqual(self.one.ask("why", "noon", "2027-01-10 12:00")["due"], "2027-01-10T11:00:00.000Z")
-        for same in ("2027-01-10T11:00Z", "2027-01-10T12:00+01:00"):
-            self.assertEqual(self.one.ask("why", "noon", same)["due"], "2027-01-10T11:00:00.000Z")
-        self.assertEqual(self.one.ask("next", "noon", "--from", "2027-01-10 12:00", "--count", "1"),
-                         ["2027-01-10T11:00:00.000Z"])
+        self.assertEqual(self.one.ask("why", "noon", "2055-01-10 12:00")["due"], "2055-01-10T11:00:00.000Z")
+        for same in ("2055-01-10T11:00Z", "2055-01-10T12:00+01:00"):
+            self.assertEqual(self.one.ask("why", "noon", same)["due"], "2055-01-10T11:00:00.000Z")
+        self.assertEqual(self.one.ask("next", "noon", "--from", "2055-01-10 12:00", "--count", "1"),
+                         ["2055-01-10T11:00:00.000Z"])
 
     def test_another_zone_can_be_asked_for_and_changes_no_due_time(self):
-        asked = ("--zone", "Asia/Tokyo", "2027-01-10 20:00")
-        self.assertIn("due Sun 2027-01-10 20:00:00 JST", self.why("noon", *asked))
-        shown = self.one.run("next", "noon", "--zone", "Asia/Tokyo", "--from", "2027-01-10", "--count", "1").stdout
+        asked = ("--zone", "Asia/Tokyo", "2055-01-10 20:00")
+        self.assertIn("due Sun 2055-01-10 20:00:00 JST", self.why("noon", *asked))
+        shown = self.one.run("next", "noon", "--zone", "Asia/Tokyo", "--from", "2055-01-10", "--count", "1").stdout
         self.assertIn("LOCAL (Asia/Tokyo)", shown)
-        self.assertIn("Sun 2027-01-10 20:00:00 JST", shown)
+        self.assertIn("Sun 2055-01-10 20:00:00 JST", shown)
         self.one.run("why", "noon", "--zone", "Mars/Olympus", status=fleet.USAGE)
 
     def test_why_accepts_times_as_runs_prints_them(self):
@@ -66,9 +66,9 @@ class Times(fleet_case.FleetCase):
             self.assertIn(what, output)
             answer = self.one.ask("why", job, GAP)
             self.assertIn(what, answer["note"])
-            self.assertEqual(answer["due"], "2027-03-28T01:00:00.000Z")
+            self.assertEqual(answer["due"], "2055-03-28T01:00:00.000Z")
             self.assertEqual(answer["is_due"], job == "after-gap")
-        self.assertIsNone(self.one.ask("why", "noon", "2027-03-27 02:30")["note"])
+        self.assertIsNone(self.one.ask("why", "noon", "2055-03-27 02:30")["note"])
 
     def test_ambiguous_dst_time_is_explained(self):
         for job, what in (("once", "it is due the first time only (overlap: once)"),
@@ -77,9 +77,9 @@ class Times(fleet_case.FleetCase):
             output = self.why(job, OVERLAP)
             self.assertIn("02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the first", output)
             self.assertIn(what, output)
-        self.assertIn("the second is 2027-10-31T02:30:00.000+01:00", self.why("twice", OVERLAP))
-        second = self.one.ask("why", "twice", "2027-10-31T02:30:00+01:00")
-        self.assertEqual((second["due"], second["is_due"], second["note"]), ("2027-10-31T01:30:00.000Z", True, None))
+        self.assertIn("the second is 2055-10-31T02:30:00.000+01:00", self.why("twice", OVERLAP))
+        second = self.one.ask("why", "twice", "2055-10-31T02:30:00+01:00")
+        self.assertEqual((second["due"], second["is_due"], second["note"]), ("2055-10-31T01:30:00.000Z", True, None))
 
     def test_from_option_explains_dst_adjustment(self):
         answer = self.one.run("next", "after-gap", "--from", GAP)
@@ -107,7 +107,7 @@ class WhatJobsWaitFor(fleet_case.FleetCase):
 
     def test_run_without_due_time_is_found_by_its_displayed_time(self):
         row = self.wait_for_b()
-        for size in (len("2027-01-10T12:00"), len("2027-01-10T12:00:00"), len(row["due"])):
+        for size in (len("2055-01-10T12:00"), len("2055-01-10T12:00:00"), len(row["due"])):
             reported = self.one.ask("why", "b", row["due"][:size].rstrip("Z") + "Z")
             self.assertEqual((reported["run"], reported["outcome"]), (row["run"], "ok"))
 

@@ -247,9 +247,9 @@ class ManualRuns(fleet_case.FleetCase):
 
     def test_the_next_due_times_of_a_job(self):
         self.node.add("nightly", "--cron", "30 2 * * *", "--zone", "Europe/Berlin", "--", "true")
-        times = self.node.ask("next", "nightly", "--from", "2027-03-27T12:00:00Z", "--count", "2")
+        times = self.node.ask("next", "nightly", "--from", "2055-03-27T12:00:00Z", "--count", "2")
         # DST moves the clock from 2:00 to 3:00 that night. A due time in the gap runs at the end of the gap.
-        self.assertEqual(times, ["2027-03-28T01:00:00.000Z", "2027-03-29T00:30:00.000Z"])
+        self.assertEqual(times, ["2055-03-28T01:00:00.000Z", "2055-03-29T00:30:00.000Z"])
 
 
 class Version(fleet_case.FleetCase):
