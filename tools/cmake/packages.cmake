@@ -2,11 +2,10 @@
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 # The interpreter that can import the tests' modules: that of tools/install-packages, or else the system's.
-if(EXISTS "${CMAKE_SOURCE_DIR}/build/venv/installed" AND EXISTS "${CMAKE_SOURCE_DIR}/build/venv/bin/python3")
-    set(PYTHON "${CMAKE_SOURCE_DIR}/build/venv/bin/python3")
-else()
-    find_program(PYTHON python3 HINTS /usr/bin NO_CMAKE_FIND_ROOT_PATH)
+if(EXISTS "${CMAKE_SOURCE_DIR}/build/venv/installed")
+    set(venv "${CMAKE_SOURCE_DIR}/build/venv/bin")
 endif()
+find_program(PYTHON python3 HINTS ${venv} /usr/bin NO_CACHE NO_CMAKE_FIND_ROOT_PATH)
 
 # Defines the target PkgConfig::NAME. With KATYDID_STATIC, or in a program that has the property of that name, it uses the
 # first static archive found, if any, because each shared library costs memory for relocations and time at startup.

@@ -3,7 +3,6 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 
 import fleet
 import fleet_case
@@ -36,7 +35,7 @@ class Scripts(fleet_case.FleetCase):
         os.unlink(path)
         self.assertEqual(self.output("job"), f"sealed A B {USER} input\n")
         self.assertEqual(self.output("job", "--", "c"), f"sealed C {USER} input\n")
-        node.run("set", "job", "--script", "-", stdin=f"#!{sys.executable} -O \nimport sys\nprint(sys.argv[1:], __debug__)\n")
+        node.run("set", "job", "--script", "-", stdin=f"#!{needs.SYSTEM_PYTHON} -O \nimport sys\nprint(sys.argv[1:], __debug__)\n")
         self.assertEqual(self.output("job"), "['a', 'b'] False\n")
         for script, code in (("#!/bin/sh -e\necho forbidden\n", "policy_denied"), ("#!/no/such\n", "exec_not_found")):
             node.run("set", "job", "--script", self.write("x", script))
@@ -53,7 +52,7 @@ class Scripts(fleet_case.FleetCase):
     def test_python_with_multiprocessing(self):
         pool = 'import multiprocessing as m\ndef f(): return 42\nif __name__ == "__main__":\n' \
                '    with m.get_context("spawn").Pool(1) as pool: print(pool.apply(f))\n'
-        self.check_interpreter_that_needs_a_real_file(f"#!{sys.executable}\n{pool}")
+        self.check_interpreter_that_needs_a_real_file(f"#!{needs.SYSTEM_PYTHON}\n{pool}")
 
     @suite.slow
     @needs.program("node")

@@ -2,7 +2,6 @@
 import http.server
 import os
 import subprocess
-import sys
 import threading
 
 import fleet
@@ -52,7 +51,7 @@ class Delivery(fleet_case.FleetCase):
     def test_a_command_and_its_children_get_the_value(self):
         node, user = self.node, "nobody" if os.geteuid() == 0 else fleet.LOGIN
         node.run("add", "job", *NEVER, "--user", user, "--secret", "WORD", "--secret-file", "WORD",
-                 "--when", 'command=[ "$WORD" ] && [ "$WORD" = "$(cat $WORD_FILE)" ]', "--", sys.executable, "-c", READER)
+                 "--when", 'command=[ "$WORD" ] && [ "$WORD" = "$(cat $WORD_FILE)" ]', "--", needs.SYSTEM_PYTHON, "-c", READER)
         self.assertEqual(self.output("job"), f"{VALUE[::-1]} {VALUE[::-1]} 0o100400\nread-only\n")
         node.run("secret", "set", "WORD", stdin="rotated")
         node.run("restart")
