@@ -22,7 +22,7 @@ LAYERS = {
     "core": ("core", "gossip", "crdt", "proto", "proto_generated"),
 }
 ALLOWED = re.compile("|".join((
-    r"mem(chr|cmp|cpy|move|set|mem|rchr)", r"__mem(cpy|move|set)_chk",
+    r"mem(chr|cmp|cpy|move|set|mem|rchr)|bcmp", r"__mem(cpy|move|set)_chk",
     r"str(n?cmp|n?len|r?chr|str|spn|cspn|n?cpy|n?cat|pbrk)", r"__str(n?cpy|n?cat)_chk",
     r"(m|c|re)alloc|free|abort|__assert_fail|__stack_chk_fail",
     r"v?snprintf|__v?snprintf_chk|qsort|bsearch",
