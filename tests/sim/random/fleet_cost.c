@@ -130,7 +130,7 @@ static void measure(struct sim *sim, const char *phase)
     cpu_ns = base_alloc(sim->node_count, sizeof *cpu_ns);
     sim_run(sim, SECONDS(WINDOW_S));
     print_row(sim, phase, "traffic", traffic_bytes, WINDOW_S); // bytes per second
-    print_row(sim, phase, "CPU", cpu_ns, 1e6 * WINDOW_S);      // ms per second
+    print_row(sim, phase, "CPU", cpu_ns, 1e6 * (int)WINDOW_S); // ms per second
     free(traffic_bytes);
     free(cpu_ns);
     traffic_bytes = cpu_ns = NULL;
