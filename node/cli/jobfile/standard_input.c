@@ -71,6 +71,12 @@ static bool await_input(int wait_ms)
     return poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
+static bool has_data(void)
+{
+    int size = 0;
+    return ioctl(STDIN_FILENO, FIONREAD, &size) == 0 && size;
+}
+
 int standard_input_refuse_size(void)
 {
     return print_failure("standard input and the command exceed %d KiB together, so nothing was done; "
@@ -96,9 +102,17 @@ static int read_to_end(int silence_ms, struct buffer *out)
     return standard_input_refuse_size();
 }
 
-// Reads input that no option asked for. A file is rewound, so that a `while read` loop keeps its lines.
+// Reads input that no option asked for. The rest of a file that the caller has begun to read is not meant for
+// the nodes: it holds the next lines of a `while read` loop, or the script itself. Any other file is rewound.
 static int read_unrequested(struct buffer *out)
 {
+    if (lseek(STDIN_FILENO, 0, SEEK_CUR) > 0 && is_shared_with_caller()) {
+        if (has_data())
+            print_notice(
+                "standard input is left to the calling script; `--stdin -` sends the rest of it, and "
+                "-n hides this notice");
+        return COMMAND_DONE;
+    }
     if (!await_input(NOTICE_MS))
         print_notice("waiting for standard input; -n runs the command without it");
     const int status = read_to_end(SILENCE_MS_MAX, out);
@@ -118,12 +132,6 @@ int standard_input_read(const struct command_line *line, struct arena *arena, st
     RETURN_IF_ERROR(standard_input_is_requested(line) ? read_to_end(-1, &input) : read_unrequested(&input));
     *ret_input = bytes_of(input.size ? arena_text(arena, buffer_view(&input)) : "", input.size);
     return COMMAND_DONE;
-}
-
-static bool has_data(void)
-{
-    int size = 0;
-    return ioctl(STDIN_FILENO, FIONREAD, &size) == 0 && size;
 }
 
 enum standard_input_state standard_input_peek(const struct command_line *line, int wait_ms)
