@@ -157,6 +157,15 @@ static bool check_rules(struct packer *packer, const char *path, int error)
            refuse(packer, path, print_format("cannot read its ignore files: %s", strerror(-error)).text);
 }
 
+static bool read_parent_rules(struct packer *packer, const char *path, struct ignore_rules *rules)
+{
+    if (!check_rules(packer, path, ignore_read_parents(rules, path)))
+        return false;
+    if (rules->is_forced)
+        snprintf(packer->source->forced, sizeof packer->source->forced, "%s", path);
+    return true;
+}
+
 // Returns the rights that the folder denies to its group and to others, by not letting them enter.
 static mode_t find_withheld(int parent, const char *folder)
 {
@@ -173,7 +182,7 @@ static bool add_contents_of(struct packer *packer, const char *text, struct igno
     struct safe_path path = {.use = SAFE_PATH_READ, .is_for_user = !packer->source->is_globs};
     if (!safe_path_open(&path, text))
         return refuse(packer, text, path.error);
-    if (rules && !(check_rules(packer, text, ignore_read_parents(rules, text)) &&
+    if (rules && !(read_parent_rules(packer, text, rules) &&
                    check_rules(packer, text, ignore_read(rules, path.folder))))
         return false;
     const size_t first = items->count;
@@ -472,7 +481,7 @@ static bool read_rules(struct packer *packer, const struct item *item, int folde
     if (item->is_named) {
         rules->last = packer->source->ignores;
         ignore_add(rules, IGNORE_OPTION, packer->source->excludes);
-        if (!check_rules(packer, item->path, ignore_read_parents(rules, item->path)))
+        if (!read_parent_rules(packer, item->path, rules))
             return false;
     }
     return folder < 0 || check_rules(packer, item->path, ignore_read(rules, folder));
@@ -581,7 +590,7 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     bool is_listed = true;
     source->entry_count = source->omitted_count = source->ignored_count = 0;
     source->sparse_bytes = 0;
-    source->error[0] = source->ignored[0] = '\0';
+    source->error[0] = source->ignored[0] = source->forced[0] = '\0';
     ignore_add(&top, IGNORE_OPTION, source->excludes);
     struct ignore_rules contents = top;
     contents.last = source->ignores;

@@ -56,6 +56,7 @@ struct archive_source {
     bool has_excluded;                // by `excludes`; it is an error if they leave nothing
     size_t ignored_count;             // by IGNORE_GIT
     char ignored[ARCHIVE_ERROR_SIZE]; // the first paths of those
+    char forced[ARCHIVE_ERROR_SIZE];  // a named folder that is itself ignored, or ""
     size_t omitted_count;             // after a success, `error` describes the first and names others
     uint64_t sparse_bytes;            // the lengths of all sparse files
     size_t entry_count;               // 0 if nothing has matched

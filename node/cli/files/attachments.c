@@ -75,6 +75,10 @@ static void note_packed(struct definition_files *files, const struct archive_sou
     if (source->has_withheld)
         print_notice("the source folder is private, so its contents are sent as private too; to share them, "
                      "run `chmod go+rx` on it first");
+    if (source->forced[0])
+        print_notice("%s is itself ignored, so the ignore files above it leave out nothing in it, not even a "
+                     ".env; --exclude does",
+                     source->forced);
     if (source->ignored_count)
         print_notice(
             "left out %s that git ignores (%s); --attach-ignored, or attach_ignored in a job file, sends all",

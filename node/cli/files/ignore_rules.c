@@ -225,8 +225,10 @@ int ignore_read_parents(struct ignore_rules *rules, const char *path)
             RETURN_IF_ERROR(ignore_read(&outer, folder));
         const enum ignore_origin origin = ignore_match(&outer, name, true);
         is_doubtful |= outer.only_excludes;
-        if (origin != IGNORE_ORIGIN_COUNT && !is_doubtful)
-            outer.lists[origin].newest = NULL;
+        if (origin != IGNORE_ORIGIN_COUNT && !is_doubtful) {
+            outer.lists[origin].newest = NULL; // as with `git add --force`; *.js could leave nothing of dist
+            outer.is_forced = S_ISDIR(status.st_mode);
+        }
         ignore_enter(&outer, name);
     }
     outer.lists[IGNORE_OPTION] = rules->lists[IGNORE_OPTION];

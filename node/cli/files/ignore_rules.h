@@ -19,6 +19,7 @@ struct ignore_rules { // of one folder; copy them for a subfolder
     enum ignore_origin last;  // later origins do not apply
     bool is_private_checkout; // only the owner can read .git, as with umask 077
     bool only_excludes;       // another user may have added the ignore files that are being read
+    bool is_forced; // ignore_read_parents() has dropped rules, because they exclude the folder itself
     struct ignore_list {
         struct bytes folder; // its path, with a slash after each name
         const struct ignore_rule *newest;

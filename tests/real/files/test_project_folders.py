@@ -60,6 +60,7 @@ class ProjectFolders(ProjectCase):
                 "printf 'big\\n!model' >.katydidignore; touch s/{.env,own,big,f} s/d/{x,model} dist/a.js")
         self.assertEqual(self.sent("--attach p/s --attach p/dist"), {"s/f", "s/d/model", "dist/a.js"})
         self.assertRegex(self.said, r"left out 3 paths .*p/s/\.env.*--attach-ignored")
+        self.assertIn("p/dist is itself ignored", self.said)
         self.assertEqual(self.sent("--attach p/s --attach-ignored --exclude s/own --exclude d/model"), {"s/f", "s/.env", "s/d/x"})
         self.sh("katydid cp $U p a:$PWD/up --exclude d/; diff -r -x d p up; test ! -e up/s/d")
         self.sh("katydid cp $U a:$PWD/p down --exclude s/d; diff -r up down")
