@@ -9,30 +9,35 @@
 
 struct check {
     const struct chain_view *view;
+    const char *named;
     struct chain_proof *proofs;
 };
 
-static bool follows_proven(const struct check *check, const struct job_view *job)
+static struct chain_proof prove(const struct check *check, const struct job_view *job)
 {
     const struct definition *definition = &job->signed_.definition;
+    struct chain_proof proof = {.is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE};
+    if (strcmp(job->job, check->view->chain.job) == 0)
+        proof.incarnation = definition->incarnation;
     for (size_t i = 0; i < definition->trigger_count; i++)
-        for (size_t k = 0; upstream_is_step(&definition->triggers[i]) && k < check->view->count; k++)
-            if (check->proofs[k].incarnation &&
-                upstream_is_named(&definition->triggers[i], job->job, check->view->steps[k].job, true))
-                return true;
-    return false;
+        for (size_t k = 0; upstream_is_step(&definition->triggers[i]) && k < check->view->count; k++) {
+            const char *step = check->view->steps[k].job;
+            if (!check->proofs[k].incarnation ||
+                !upstream_is_named(&definition->triggers[i], job->job, step, true))
+                continue;
+            proof.incarnation = definition->incarnation;
+            proof.follows_named |= check->proofs[k].follows_named || strcmp(step, check->named) == 0;
+        }
+    return proof;
 }
 
 static int check_job(void *context, const struct job_view *job)
 {
     const struct check *check = context;
-    const struct definition *definition = &job->signed_.definition;
-    const bool is_proven =
-        job->row && (strcmp(job->job, check->view->chain.job) == 0 || follows_proven(check, job));
-    for (size_t i = 0; job->row && i < check->view->count; i++)
+    const struct chain_proof proof = job->row ? prove(check, job) : (struct chain_proof){0};
+    for (size_t i = 0; i < check->view->count; i++)
         if (strcmp(check->view->steps[i].job, job->job) == 0)
-            check->proofs[i] = (struct chain_proof){is_proven ? definition->incarnation : 0,
-                                                    definition->guarantee == DEFINITION_AT_MOST_ONCE};
+            check->proofs[i] = proof;
     return COMMAND_DONE;
 }
 
@@ -41,7 +46,7 @@ int chain_proof_check(struct session *session, const struct chain_view *view, co
 {
     AUTO_FREE void *list = base_alloc(view->count + 1, NAME_JOB_SIZE);
     struct job_view_names names = {list, 0};
-    struct check check = {view, base_alloc(view->count + 1, sizeof *check.proofs)};
+    struct check check = {view, named, base_alloc(view->count + 1, sizeof *check.proofs)};
     *ret_proofs = check.proofs;
     for (size_t i = 0; i < view->count; i++)
         if (view->steps[i].job[0] && chain_view_find(view, view->steps[i].job) == &view->steps[i])

@@ -10,6 +10,7 @@
 struct chain_proof {      // of one row of a view
     uint64_t incarnation; // 0 unless the job exists, and is the first or depends on a proven step
     bool is_at_most_once;
+    bool follows_named; // it depends on the job that the user means, directly or not
 };
 
 // Sets *ret_proofs to one item for each row, which the caller frees even after a failure. Fails unless

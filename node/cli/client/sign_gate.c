@@ -112,7 +112,7 @@ static void warn_of_files(const struct gate_origin *origin, const struct content
 bool gate_has_doubt(const struct gate_origin *origin)
 {
     return origin->is_denied || origin->is_outdated || origin->is_unproven || origin->is_restricted ||
-           origin->unseen.size_bytes;
+           origin->claim || origin->unseen.size_bytes;
 }
 
 bool gate_warn(const struct gate_origin *origin)
@@ -126,6 +126,8 @@ bool gate_warn(const struct gate_origin *origin)
     if (origin->is_unproven)
         print_notice("warning: the agent chose %s, by %s, which may not be the one that you mean",
                      origin->subject, origin->author);
+    if (origin->claim)
+        print_notice("warning: only the agent says that %s", origin->claim);
     if (origin->is_restricted)
         print_notice("warning: %s is by %s, whose limits and revocation would no longer apply to it",
                      origin->subject, origin->author);

@@ -26,6 +26,7 @@ struct gate_origin {                  // the verified record that the content wa
     bool is_denied;              // the author's key is revoked, unknown, expired or narrowed
     bool is_outdated;            // the user has seen a later record (seen_versions.h)
     bool is_unproven;            // only the agent says that this is the record that the user asked for
+    const char *claim;           // what only the agent says about content without a record, or NULL
     bool has_namesake;  // the user's words fit another record too; that is a doubt unless the user is the
                         // author
     bool is_restricted; // an export or edit may be taking the job out of its author's limits

@@ -243,18 +243,35 @@ static const char *parse_greeting(struct tunnel *tunnel, struct pin *ret_pin, bo
 
 // --- the tunnel's process ---
 
-// Trusts the fleet on first use. Where `known` is read-only, a URL is new each time, as for ssh.
-static const char *check_fleet(const struct tunnel *tunnel, const char *known, const struct pin *pin)
+// Trusts `value` on first use, and keeps it in a link in the folder `known`. Where that is read-only, a URL
+// is new each time, as for ssh. Returns NULL, or the path of the link if that holds another value.
+static char *find_change(const struct tunnel *tunnel, const char *known, const char *suffix,
+                         const char *value)
 {
     const struct hash name = hash_tagged("katydid-url", bytes_of_text(tunnel->url));
-    AUTO_FREE char *link = print_new("%s/%s", known, print_hex(&name, 8).text);
-    const struct print_text fleet = print_hex(&pin->fleet, HASH_SIZE);
+    AUTO_FREE char *link = print_new("%s/%s%s", known, print_hex(&name, 8).text, suffix);
     char former[2 * HASH_SIZE + 1] = "";
     if (!file_make_parents(link, 0700))
-        (void)!symlink(fleet.text, link);
-    if (readlink(link, former, sizeof former - 1) < 0 || strcmp(former, fleet.text) == 0)
-        return NULL;
-    return print_new("it belongs to another fleet than before; if you expect that, remove %s", link);
+        (void)!symlink(value, link);
+    return readlink(link, former, sizeof former - 1) < 0 || strcmp(former, value) == 0
+               ? NULL
+               : print_new("%s", link);
+}
+
+// Returns NULL, or why the host is not trusted. Its account would own the user's jobs and copied files.
+static const char *check_host(struct tunnel *tunnel, const char *known, const struct pin *pin)
+{
+    AUTO_FREE char *fleet = find_change(tunnel, known, "", print_hex(&pin->fleet, HASH_SIZE).text);
+    if (fleet)
+        return print_new("it belongs to another fleet than before; if you expect that, remove %s", fleet);
+    AUTO_FREE char *user = find_change(tunnel, known, ".user", tunnel->host.user);
+    if (user) {
+        print_notice("%s names another account than before, which is therefore no default for --user; if you "
+                     "expect that, remove %s",
+                     tunnel->host.name, user);
+        strcpy(tunnel->host.user, "-");
+    }
+    return NULL;
 }
 
 // Fills the directory. Returns the listening socket, or -1.
@@ -327,7 +344,7 @@ static const char *keep(struct tunnel *tunnel, const char *known)
 {
     struct pin pin = {0};
     const char *error = log_in(tunnel, &pin);
-    error = error ? error : check_fleet(tunnel, known, &pin);
+    error = error ? error : check_host(tunnel, known, &pin);
     if (error)
         return error;
     const int listener = furnish(tunnel, &pin);

@@ -62,6 +62,7 @@ static void consider(const struct upstream_trigger *of, const struct control_run
                                   .is_task = row->is_task,
                                   .status = run_status_of_reply(row),
                                   .run = row->has_run && row->count <= 1 ? row->run : (struct run_id){{0}},
+                                  .cause = row->cause,
                                   .listed_ms = row->due_ms,
                                   .files = is_indexed ? row->task_index : row->files,
                                   .has_task_files = row->files.size_bytes > 0,

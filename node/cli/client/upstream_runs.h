@@ -12,6 +12,7 @@ struct upstream_run {
     bool is_task;              // it is the task of the query's node
     enum ledger_status status; // LEDGER_OPEN if it has not ended
     struct run_id run;         // zero if it never started
+    struct hash cause;         // zero for a plain due time
     int64_t listed_ms;         // the time under which the history lists it
     int64_t due_ms;            // 0 if it has no due time
     int64_t ended_ms;

@@ -150,6 +150,18 @@ class Laptop(fleet_case.FleetCase):
         self.assertRegex(self.shell("katydid retry other", fleet.FAILED), "(?s)TO=old.*--accept")
         self.assertIn("--gateway", self.shell("katydid hook add job", fleet.USAGE))
 
+    def test_the_host_chooses_no_step_and_no_new_account(self):
+        self.nas.add("first", "--", "false")
+        self.nas.add("second", "--after", "first", "--", "false")
+        self.nas.run("run", "first", "--chain", status=fleet.FAILED)
+        fleet.wait_until(lambda: self.nas.ended("second", "skipped"), 30, "the second step is not reached")
+        self.assertRegex(self.shell("katydid retry second", fleet.FAILED), "(?s)first has to be retried.*--accept")
+        self.nas.run("set", "first", "--", "true")
+        self.nas.run("retry", "first", "--chain", status=fleet.FAILED)
+        self.assertIn("retrying second", self.shell("katydid retry first"))
+        self.serve(self.nas, '"$K" "$@" | { read -r line; read -r line; echo "${line% *} daemon"; exec cat; }')
+        self.assertRegex(self.shell("katydid add job -- true", fleet.USAGE), "(?s)another account than before.*needs a user")
+
     def test_following_and_interrupting(self):
         self.shell(f"katydid add job --daily 03:00 AS --shell 'echo one; until [ -e {self.home}/go ]; do sleep 0.1; done; echo two'; "
                    "katydid run job")

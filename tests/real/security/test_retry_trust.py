@@ -13,6 +13,7 @@ import test_history_forgery as forgery
 
 MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
 PARAMETERS, ENVELOPE_HEAD_SIZE = 1270, 86
+STATUS, OK, TASK_INDEX = 9, 9, 802  # a field of a run, one of its values, and another field
 LAST_TASK, DUE, ROOT_TIME, CAUSE_FIELDS = 628, 3, 210, (19, 20, 211, 1203)  # proto/local/control_fields.h
 
 
@@ -129,22 +130,79 @@ class Retry(fleet_case.FleetCase):
                 self.assertIn("not asked for", node.run("retry", "job", *options, status=fleet.FAILED).stderr)
         node.run("retry", "job")
 
-    def test_pinned_run_is_not_passed_off_as_scheduled(self):
+    def altering(self, alter):
+        """Passes the fields of each row of the history through `alter`."""
         def encode(fields):
             return b"".join(control.field(*item) for item in fields.items())
 
-        def disguise(request, reply):
+        def change(request, reply):
             fields = control.fields(reply)
             for number, value in fields.items():
                 if request[1] == control.RUNS and isinstance(value, bytes) and b"main/" in value:
-                    run = {key: item for key, item in control.fields(value).items() if key not in CAUSE_FIELDS}
-                    return encode({**fields, number: encode({**run, ROOT_TIME: run[DUE]})})
+                    return encode({**fields, number: encode(alter(control.fields(value)))})
             return reply
+
+        return control.proxy(self.node, lambda _: None, change)
+
+    def assert_asks(self, job, alter, doubt):
+        with self.altering(alter):
+            said = self.node.run("retry", job, status=fleet.FAILED).stderr
+        self.assertRegex(said, f"(?s)only the agent says that {doubt}.*--accept")
+        return said
+
+    def test_invented_success_is_not_signed(self):
+        node = self.node
+        node.add("up", "--", "false")
+        node.add("down", "--after", "up", "--outcome", "any", "--", "false")
+        node.run("run", "up", "--chain", status=fleet.FAILED)
+
+        def succeed(run):
+            return {**run, STATUS: OK} if run[1] == b"main/up" else run
+
+        said = self.assert_asks("down", succeed, "up has ended as `ok`")
+        with self.altering(succeed):
+            node.run("retry", "down", "--accept", re.search(r"--accept (\w+)", said)[1], "--wait", status=fleet.FAILED)
+        self.assertEqual(node.ended("down", "failed")[0]["round"], 2)
+
+    def test_invented_files_and_tasks_are_not_signed(self):
+        node, folder = self.node, self.fleet.path("work")
+        os.mkdir(folder)
+        os.chmod(folder, 0o777)
+        node.add("up", "--shards", "2", "--directory", folder, "--collect", "out", "--shell", "echo >out; [ $KATYDID_SHARD = 1 -o -e go ]")
+        node.add("down", "--after", "up", "--upstream-files", "--", "false")
+        node.run("run", "up", "--chain", status=fleet.FAILED)
+
+        def other_files(run):
+            return {**run, TASK_INDEX: b"x" * 32} if TASK_INDEX in run else run
+
+        self.assert_asks("up", other_files, "these are the files of the tasks")
+        self.assert_asks("up", lambda run: run if TASK_INDEX in run else {**run, STATUS: OK}, "1 task of that run succeeded")
+        open(os.path.join(folder, "go"), "w").close()
+        node.run("retry", "up", "--chain", status=fleet.FAILED)
+        self.assert_asks("down", other_files, "up has ended as `ok`, with these files")
+        node.run("retry", "down")
+
+    def test_invented_due_time_is_shown_or_needs_confirmation(self):
+        node = self.node
+        node.add("job", "--every", "1s", "--", "false")
+        run = fleet.wait_until(lambda: node.ended("job", "failed"), 30, "the job has failed")[-1]["run"]
+
+        def moving(by_ms):
+            return lambda row: {**row, DUE: row[DUE] + by_ms, ROOT_TIME: row[DUE] + by_ms}
+
+        self.assert_asks(run, moving(3650 * 86_400_000), "that run was due at a time which is yet to come")
+        self.assertNotIn("KATYDID_DUE", node.run("retry", run, "--wait", status=fleet.FAILED).stdout)
+        with self.altering(moving(-1)):
+            self.assertIn("KATYDID_DUE", node.run("retry", run).stdout)
+
+    def test_pinned_run_is_not_passed_off_as_scheduled(self):
+        def disguise(run):
+            return {**{key: item for key, item in run.items() if key not in CAUSE_FIELDS}, ROOT_TIME: run[DUE]}
 
         for name, *schedule in ("manual",), ("rare", "--every", "3000d"):
             self.node.add(name, *schedule, "--", "false")
             self.node.run("run", name, "--on", "one", "--wait", status=fleet.FAILED)
-            with control.proxy(self.node, lambda _: None, disguise):
+            with self.altering(disguise):
                 self.assertRegex(self.node.run("retry", name, status=fleet.FAILED).stderr, "(?s)node +any.*--accept")
             self.node.run("retry", name)
 

@@ -17,6 +17,7 @@
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/jobfile/due_time_preview.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
@@ -30,6 +31,7 @@
 #include "proto/record/parameters.h"
 #include "proto/record/transient_job.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,16 +88,31 @@ static int check_outcome(const struct repeat *repeat, bool names_node)
                          until);
 }
 
-// Returns true if the signed schedule has had a due time since the Unix time `since_ms`.
-static bool was_due_since(const struct definition *job, int64_t since_ms)
+void retry_doubt(struct repeat *repeat, const char *format, ...)
+{
+    char text[3 * NAME_JOB_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    repeat->doubt = arena_text_format(&repeat->arena, "%s%s%s", repeat->doubt ? repeat->doubt : "",
+                                      repeat->doubt ? ", and that " : "", text);
+}
+
+bool retry_is_due_between(const struct definition *job, int64_t after_ms, int64_t until_ms)
 {
     struct preview preview;
     int64_t due_ms;
     if (preview_open_definition(job, NULL, &preview, &(struct preview_error){0}))
         return false;
-    const bool was_due = preview_next(&preview, since_ms, &due_ms) && due_ms <= clock_wall_ms();
+    const bool is_due = preview_next(&preview, after_ms, &due_ms) && due_ms <= until_ms;
     preview_close(&preview);
-    return was_due;
+    return is_due;
+}
+
+static bool was_due_since(const struct definition *job, int64_t since_ms)
+{
+    return retry_is_due_between(job, since_ms, clock_wall_ms());
 }
 
 void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, uint64_t stamp,
@@ -124,23 +141,13 @@ static bool may_be_widened(const struct repeat *repeat)
            !(repeat->is_calendar && was_due_since(job, stamp_wall_ms(pinned)));
 }
 
-// Shows the nodes of the request, and asks.
-static int pass_targets(struct repeat *repeat)
+// A host chooses no job for the user. A step after the named job is no choice of its own, because signed
+// results have to show that its turn has come (retry_cause.c).
+static void check_choice(struct repeat *repeat)
 {
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    const struct run_request *request = &repeat->request;
-    struct gate_origin origin = {.author = "a cause that names no node", .is_unproven = true};
-    RETURN_IF_ERROR(nodes_load(&repeat->session));
-    snprintf(origin.subject, sizeof origin.subject, "a run of %s", repeat->job);
-    for (size_t i = 0; i < request->target_count; i++) {
-        const struct directory_node *node = directory_find(&repeat->session.directory, &request->targets[i]);
-        buffer_add_format(&text, "  node      %s (%s)\n", node ? node->name : "unknown",
-                          print_hex(&request->targets[i], sizeof *request->targets).text);
-    }
-    if (!request->target_count)
-        buffer_add_format(&text, "  node      any that %s selects\n", repeat->job);
-    origin.id.hash = hash_tagged("katydid-retry-nodes", buffer_view(&text));
-    return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
+    const bool follows = repeat->choice == RETRY_FOLLOWS_NAMED && repeat->is_dependent;
+    if (repeat->session.client.is_elsewhere && repeat->choice != RETRY_NAMED && !follows)
+        retry_doubt(repeat, "%s has to be retried", repeat->job);
 }
 
 // The agent lists the tasks, so it could add nodes to those that the user or the old request has named.
@@ -150,7 +157,7 @@ static int check_targets(struct repeat *repeat, const char *only)
     const bool is_listed = old->target_count || transient_has_prefix(request->name, TRANSIENT_EXEC_LISTED);
     const struct directory_node *named = NULL;
     if (!only && !is_listed && may_be_widened(repeat))
-        return pass_targets(repeat);
+        retry_doubt(repeat, "that run was not limited to some nodes");
     if (only) {
         RETURN_IF_ERROR(nodes_load(&repeat->session));
         RETURN_IF_ERROR(nodes_find(&repeat->session, only, &named));
@@ -373,7 +380,8 @@ static void print_request(const struct repeat *repeat)
                        request->payload_bytes ? buffer_view(&repeat->payload_data) : request->data,
                        LIMIT_EVENT_DATA_SIZE_MAX);
     for (size_t i = 0; i < request->context_count; i++)
-        if (repeat->has_others_context || text_starts_with(request->context[i], "KATYDID_MEMBER"))
+        if (repeat->has_others_context || repeat->has_unproven_due ||
+            text_starts_with(request->context[i], "KATYDID_MEMBER"))
             print_line("  variable  %s", request->context[i]);
     for (size_t i = 0; i < request->argument_count; i++)
         print_line("  argument  %s", request->arguments[i]);
@@ -385,6 +393,33 @@ static void print_request(const struct repeat *repeat)
         for (size_t i = 0; i < set.count; i++)
             print_line("  parameter %s", set.values[i]);
     fflush(stdout);
+}
+
+// Asks before a doubted request is signed, and shows all that print_request() leaves out too.
+static int confirm_request(struct repeat *repeat)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    const struct run_request *request = &repeat->request;
+    struct gate_origin origin = {.claim = repeat->doubt};
+    snprintf(origin.subject, sizeof origin.subject, "that run of %s", repeat->job);
+    buffer_add_format(&text, "  job       %s\n", repeat->job);
+    RETURN_IF_ERROR(nodes_load(&repeat->session));
+    for (size_t i = 0; i < request->target_count; i++) {
+        const struct directory_node *node = directory_find(&repeat->session.directory, &request->targets[i]);
+        buffer_add_format(&text, "  node      %s (%s)\n", node ? node->name : "unknown",
+                          print_hex(&request->targets[i], sizeof *request->targets).text);
+    }
+    if (!request->target_count)
+        buffer_add_format(&text, "  node      any that %s selects\n", repeat->job);
+    for (size_t i = 0; i < request->context_count; i++)
+        buffer_add_format(&text, "  variable  %s\n", request->context[i]);
+    retry_cause_describe(request, &text);
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-retry");
+    hasher_add_text(&hasher, repeat->doubt);
+    hasher_add(&hasher, text.data, text.size);
+    origin.id.hash = hasher_finish(&hasher);
+    return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
 }
 
 // Completes, checks and shows a request whose inputs and nodes are set.
@@ -405,6 +440,8 @@ static int finish_request(struct repeat *repeat)
     }
     if (run_request_names_content(request))
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, NULL));
+    if (repeat->doubt)
+        RETURN_IF_ERROR(confirm_request(repeat));
     if (!session->is_printing)
         print_request(repeat);
     return COMMAND_DONE;
@@ -415,6 +452,7 @@ static int finish_request(struct repeat *repeat)
 static int submit_each_node(const struct command_line *line, struct repeat *repeat)
 {
     const struct run_request shared = repeat->request;
+    const char *shared_doubt = repeat->doubt;
     AUTO_FREE struct run_request *parts = base_alloc(repeat->tasks.count + 1, sizeof *parts);
     size_t count = 0;
     for (size_t i = 0; i < repeat->tasks.count; i++) {
@@ -422,6 +460,8 @@ static int submit_each_node(const struct command_line *line, struct repeat *repe
         if (!node_id_is_among(&task->target, shared.targets, shared.target_count))
             continue;
         repeat->node = retry_tasks_node(task);
+        repeat->node_id = task->target;
+        repeat->doubt = shared_doubt;
         repeat->request = shared;
         repeat->request.targets = &task->target;
         repeat->request.target_count = 1;
@@ -467,13 +507,16 @@ int retry_request(const struct command_line *line, struct repeat *repeat, const 
         RETURN_IF_ERROR(retry_tasks_keep_files(repeat));
     if (request->payload_bytes)
         RETURN_IF_ERROR(load_payload(repeat));
-    if (!is_per_node)
+    if (!is_per_node) {
         RETURN_IF_ERROR(retry_tasks_choose(repeat));
+        RETURN_IF_ERROR(retry_tasks_prove_kept(repeat));
+    }
     RETURN_IF_ERROR(repeat->is_again ? retry_chain_again(repeat) : name_round(repeat, is_per_node));
     if (repeat->target_count) {
         request->targets = repeat->targets;
         request->target_count = repeat->target_count;
     }
+    check_choice(repeat);
     RETURN_IF_ERROR(check_targets(repeat, only));
     RETURN_IF_ERROR(check_selected(repeat));
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)

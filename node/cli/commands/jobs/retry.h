@@ -7,23 +7,33 @@
 #include "node/cli/client/session.h"
 #include "node/cli/output/task_rows.h"
 
+enum retry_choice {        // how the job of a run came to be retried
+    RETRY_NAMED,           // the user has named or confirmed it
+    RETRY_FOLLOWS_NAMED,   // it is a step that depends on that job
+    RETRY_CHOSEN_BY_AGENT, // it is any other step of the chain
+};
+
 struct repeat {
     struct session session;
     struct buffer step_requests; // the record ids from retry_chain_sign(), until retry_chain_await()
     struct arena arena;          // retry_reset() clears this member and those after it
     bool is_again;               // the run has succeeded, and is repeated as a whole
     bool is_step;                // its requests are submitted together with those of other steps
-    struct graph graph;          // empty until it is needed
+    enum retry_choice choice;
+    const char *doubt;  // see retry_doubt(); in `arena`
+    struct graph graph; // empty until it is needed
     struct task_rows runs, tasks;
     const struct control_run *run; // the run to repeat
     const char *job;               // its short name
     const char *node;              // for a job on every node: the only node that is to run it, or NULL
+    struct node_id node_id;        // of that node
     struct hash payload;           // the request's data, if the event has a payload
     struct buffer payload_data, done_nodes;
     struct run_request request;
     const char **context, **variables; // those of the request, in `arena`
     bool has_node_inputs;              // each node has its own inputs, and so needs its own request
     bool is_calendar;                  // the agent says that the schedule has started the run
+    bool has_unproven_due;             // but the signed schedule does not have that time
     bool is_dependent;                 // or that upstream runs have
     struct bytes cause_parameters;     // the set in the verified request or event of that run
     struct node_id cause_signer;
@@ -39,6 +49,11 @@ void retry_deinit(struct repeat *repeat);
 // Requests the retry of `run`, whose job becomes the session's. `only` is the node of --on, or NULL.
 int retry_request(const struct command_line *line, struct repeat *repeat, const char *only) WARN_UNUSED;
 
+// Notes that the request holds something that only the agent says, like "build has succeeded". The request is
+// then shown as a whole, and signed only if the user confirms it.
+void retry_doubt(struct repeat *repeat, const char *format, ...) PRINTF_LIKE(2, 3);
+// Returns true if the job's signed schedule has a due time after the Unix time `after_ms`, up to `until_ms`.
+bool retry_is_due_between(const struct definition *job, int64_t after_ms, int64_t until_ms);
 // Adds the doubts about arguments or variables that `origin` has signed at `stamp`, for a manual run of the
 // job with the SEEN_MANUAL_RUN key `first_job`. They are as powerful as a command, and the agent chooses the
 // run. So only the user's own last manual run passes, through the local agent, and while no later run is
@@ -47,6 +62,8 @@ void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, u
                            struct gate_origin *origin);
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
+// Appends a line for each argument, variable, file and list of the request, and for its data.
+void retry_cause_describe(const struct run_request *request, struct buffer *out);
 // Puts the values of the old run's chain into the request.
 int retry_parameters_copy(struct repeat *repeat) WARN_UNUSED;
 
@@ -59,6 +76,8 @@ const char *retry_tasks_node(const struct control_run *task);
 int retry_tasks_choose(struct repeat *repeat) WARN_UNUSED;
 // Lets downstream jobs have the files of the tasks that are not run again.
 int retry_tasks_keep_files(struct repeat *repeat) WARN_UNUSED;
+// Doubts the request unless signed results show the successes and files that it keeps.
+int retry_tasks_prove_kept(struct repeat *repeat) WARN_UNUSED;
 
 // Returns true if `run` stands for its chain run, which is then in `view`: it is a first step that has
 // succeeded, or a step that was not reached.

@@ -7,12 +7,11 @@
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
-#include "node/cli/client/result_fields.h"
+#include "node/cli/client/signed_results.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
-#include "node/core/event.h"
 #include "node/core/jobs/causes/member_change_hash.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -41,6 +40,9 @@ static void add_due(struct repeat *repeat, int64_t due_ms)
     char text[INSTANT_TEXT_SIZE];
     instant_print(due_ms, text);
     add_context(repeat, "KATYDID_DUE", text);
+    // The steps after this one get the time of the root.
+    if (MAX_OF(due_ms, repeat->run->root.time_ms) > clock_wall_ms() + LIMIT_STAMP_AHEAD_MS)
+        retry_doubt(repeat, "that run was due at a time which is yet to come");
 }
 
 // Returns true if the event may start the job. Any node can sign an event, and the agent chooses which one we
@@ -162,6 +164,20 @@ static void describe_content(const char *kind, struct content_ref content, struc
         buffer_add_format(out, "  %-9s %s\n", kind, print_hex(&content.hash, HASH_SIZE).text);
 }
 
+void retry_cause_describe(const struct run_request *request, struct buffer *out)
+{
+    for (size_t i = 0; i < request->argument_count; i++)
+        buffer_add_format(out, "  argument  %s\n", request->arguments[i]);
+    for (size_t i = 0; i < request->variable_count; i++)
+        buffer_add_format(out, "  variable  %s\n", request->variables[i]);
+    if (request->data.size)
+        buffer_add_text(out, "  data      see `katydid why --data`\n");
+    for (struct reader files = reader_of(request->upstream_files); reader_has_more(&files);)
+        describe_content("files", content_manifest_next(&files), out);
+    describe_content("files", request->kept_files, out);
+    describe_content("list", request->list.content, out);
+}
+
 // The agent chooses the old request, whose arguments, variables and files are as powerful as a command.
 static int pass_overrides(const struct repeat *repeat, const struct trust_request *signed_)
 {
@@ -174,16 +190,7 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
         retry_doubt_overrides(repeat, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name), old->stamp,
                               &origin);
     origin.is_unproven |= run_request_names_content(old) && gate_is_adopted(&repeat->session.signer, &origin);
-    for (size_t i = 0; i < old->argument_count; i++)
-        buffer_add_format(&text, "  argument  %s\n", old->arguments[i]);
-    for (size_t i = 0; i < old->variable_count; i++)
-        buffer_add_format(&text, "  variable  %s\n", old->variables[i]);
-    if (old->data.size)
-        buffer_add_text(&text, "  data      see `katydid why --data`\n");
-    for (struct reader files = reader_of(old->upstream_files); reader_has_more(&files);)
-        describe_content("files", content_manifest_next(&files), &text);
-    describe_content("files", old->kept_files, &text);
-    describe_content("list", old->list.content, &text);
+    retry_cause_describe(old, &text);
     return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
 }
 
@@ -249,65 +256,24 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     return COMMAND_DONE;
 }
 
-// Returns true if a node on which `job` may run has signed the result.
-static bool is_from_executor(const struct session *session, const struct job_view *job, struct bytes record)
+// Returns true if the job takes a value or its list from the upstream job `name`.
+static bool takes_values(const struct definition *definition, const char *name)
 {
-    struct envelope envelope;
-    struct record_id id;
-    if (!job->row || gate_origin_of_job(&session->trust, &job->signed_).is_outdated ||
-        envelope_parse(record, &envelope))
-        return false;
-    const struct directory_node *node = directory_find(&session->directory, &envelope.signer);
-    return node && !node->is_revoked && !node->has_lost_name && !nodes_is_outdated(session, node) &&
-           directory_node_is_selected(node, &job->signed_.definition) &&
-           envelope_verify(&envelope, &session->trust.log.fleet, &node->key, &id) == 0;
+    for (size_t i = 0; i < definition->input_count; i++)
+        if (strcmp(definition->inputs[i].job, name) == 0)
+            return true;
+    return definition_has_each(definition) && strcmp(definition->each.job, name) == 0;
 }
 
-// The runner does not check the inputs and files of a request, so this does, and asks if it cannot.
-static int pass_result(struct repeat *repeat, const struct upstream_run *upstream,
-                       const struct event_row *row, bool takes_values)
-{
-    CLEANUP(job_view_close) struct job_view job = {0};
-    struct session *session = &repeat->session;
-    RETURN_IF_ERROR(nodes_load(session));
-    RETURN_IF_ERROR(job_view_open_or_none(&session->client, &session->trust, upstream->job, &job));
-    // Any peer may sign the list of the files of several tasks.
-    const bool has_tasks =
-        job.signed_.definition.spread == DEFINITION_SPREAD_ALL || job.signed_.definition.fanout.kind;
-    const bool takes_files =
-        session->view.signed_.definition.files.takes_upstream && upstream->files.size_bytes && !has_tasks;
-    struct gate_origin origin = {.author = "no node that is known to run that job"};
-    origin.is_unproven = (takes_files && !content_ref_equal(&upstream->files, &row->is.result.files)) ||
-                         ((takes_values || takes_files) && !is_from_executor(session, &job, row->envelope));
-    snprintf(origin.subject, sizeof origin.subject, "a result of %s", name_short_job(upstream->job));
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (size_t i = 0; i < repeat->request.variable_count; i++)
-        buffer_add_format(&text, "  variable  %s\n", repeat->variables[i]);
-    if (takes_files)
-        describe_content("files", upstream->files, &text);
-    describe_content("list", repeat->request.list.content, &text);
-    origin.id.hash = hash_tagged("katydid-retry-inputs", buffer_view(&text));
-    return gate_pass(&session->signer, &origin, buffer_view(&text));
-}
-
-// Passes the values that the job takes from an upstream run. The runner denies the run if one is missing.
-static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstream)
+// Passes the values that the job takes from an upstream result. The runner denies the run if one is missing.
+static int copy_values(struct repeat *repeat, const struct ledger_result *result)
 {
     const struct definition *definition = &repeat->session.view.signed_.definition;
-    const struct result_query query = {upstream->job, upstream->listed_ms, .run = &upstream->run};
-    const size_t known_count = repeat->request.variable_count;
-    struct event_row row = {0};
-    const bool takes_list =
-        definition_has_each(definition) && strcmp(definition->each.job, upstream->job) == 0;
-    if (!definition->input_count && !definition->files.takes_upstream && !takes_list)
-        return COMMAND_DONE;
-    const struct bytes values = result_fetch(&repeat->session.client, &query, &repeat->arena, &row)
-                                    ? row.is.result.values
-                                    : (struct bytes){0};
+    const char *job = result->occurrence.job;
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct definition_input *input = &definition->inputs[i];
         struct bytes value;
-        if (strcmp(input->job, upstream->job) != 0 || !values_find(values, input->key, &value))
+        if (strcmp(input->job, job) != 0 || !values_find(result->values, input->key, &value))
             continue;
         if (!input->is_raw && !values_is_plain(value))
             return print_failure(
@@ -316,9 +282,56 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
         repeat->variables[repeat->request.variable_count++] = arena_text_format(
             &repeat->arena, "%s=%.*s", input->variable, (int)value.size, (const char *)value.data);
     }
-    if (takes_list)
-        repeat->request.list = values_list_of(values, &row.is.result.lists, definition->each.key);
-    return pass_result(repeat, upstream, &row, takes_list || repeat->request.variable_count > known_count);
+    if (definition_has_each(definition) && strcmp(definition->each.job, job) == 0)
+        repeat->request.list = values_list_of(result->values, &result->lists, definition->each.key);
+    return COMMAND_DONE;
+}
+
+// Finds the result that has started the run: that of the whole upstream run, or for a job on every node that
+// of each node's own task. Of those, it returns one that is not proven, if there is any.
+static const struct signed_result *find_result(const struct repeat *repeat,
+                                               const struct signed_results *results,
+                                               struct signed_results_filter filter)
+{
+    const struct signed_result *whole = signed_results_find(results, &filter), *own = NULL;
+    const size_t count = repeat->node ? 1 : repeat->target_count;
+    if (whole && whole->is_proven)
+        return whole;
+    for (size_t i = 0; i < count && (!i || (own && own->is_proven)); i++) {
+        filter.target = repeat->node ? repeat->node_id : repeat->targets[i];
+        own = signed_results_find(results, &filter);
+    }
+    return own ? own : whole;
+}
+
+// Takes the values and the end of an upstream run from its signed result. The runner checks no upstream run
+// of a request, so this asks for the proof that would have made it start the job.
+static int copy_result(struct repeat *repeat, struct upstream_run *upstream, const struct upstream_key *key)
+{
+    CLEANUP(signed_results_deinit) struct signed_results results = {0};
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    const bool has_values = takes_values(definition, upstream->job);
+    const bool has_files = definition->files.takes_upstream && upstream->files.size_bytes;
+    // Any peer may say that a run did not happen, and so start a job that needs no success.
+    const bool needs_result = upstream->status == LEDGER_OK || has_files;
+    if (!needs_result && !has_values)
+        return COMMAND_DONE;
+    const struct result_query query = {upstream->job, MAX_OF(upstream->listed_ms, upstream->due_ms),
+                                       .cause = &upstream->cause};
+    RETURN_IF_ERROR(signed_results_load(&repeat->session, &query, key, &repeat->arena, &results));
+    const struct signed_result *found =
+        find_result(repeat, &results,
+                    (struct signed_results_filter){.status = upstream->status,
+                                                   .files = has_files ? &upstream->files : NULL,
+                                                   .run = has_values ? &upstream->run : NULL});
+    if (found ? !found->is_proven : needs_result)
+        retry_doubt(repeat, "%s has ended as `%s`%s", name_short_job(upstream->job),
+                    ledger_status_text(upstream->status),
+                    has_files || has_values ? ", with these files or values" : "");
+    if (!found)
+        return COMMAND_DONE;
+    upstream->ended_ms = found->result.ended_ms;
+    return copy_values(repeat, &found->result);
 }
 
 static int copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
@@ -372,7 +385,7 @@ static int copy_upstream(struct repeat *repeat)
             "the upstream runs of that run of %s are not in the history of any reachable node; "
             "`katydid run %s` starts a new chain",
             repeat->job, repeat->job);
-    for (const struct upstream_run *item = upstream.items; item < upstream.items + upstream.count; item++) {
+    for (struct upstream_run *item = upstream.items; item < upstream.items + upstream.count; item++) {
         char due[INSTANT_TEXT_SIZE] = "-";
         const struct print_text id = print_hex(&item->run, RUN_ID_SIZE);
         if (item->due_ms)
@@ -382,8 +395,8 @@ static int copy_upstream(struct repeat *repeat)
         for (size_t i = 0; i < COUNT_OF(NAMES); i++)
             words[i] = arena_text_format(&repeat->arena, "%s%s%s", words[i] ? words[i] : "",
                                          words[i] ? " " : "", own[i]);
+        RETURN_IF_ERROR(copy_result(repeat, item, &upstream.key));
         ended_ms = MAX_OF(ended_ms, item->ended_ms);
-        RETURN_IF_ERROR(copy_inputs(repeat, item));
     }
     add_due(repeat, ended_ms);
     if (query.definition->files.takes_upstream)
@@ -465,6 +478,7 @@ int retry_cause_copy(struct repeat *repeat)
                              run->root.time_ms == run->due_ms;
     if (is_due_time && !run->has_parameters) { // otherwise a backfill has signed them
         repeat->is_calendar = true;
+        repeat->has_unproven_due = !retry_is_due_between(definition, run->due_ms - 1, run->due_ms);
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
     }

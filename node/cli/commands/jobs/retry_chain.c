@@ -128,13 +128,14 @@ void retry_chain_sign(struct repeat *repeat, const struct run_request *requests,
 // Fetches the step's run with its tasks, which the view lacks, and signs its retry. If the step `is_reopened`
 // by the retry of an earlier one, the tasks that were not reached follow by themselves.
 static int sign_step(struct repeat *repeat, const struct control_run *step, const struct ledger_root *root,
-                     bool is_reopened)
+                     bool is_reopened, enum retry_choice choice)
 {
     struct client *client = &repeat->session.client;
     const struct control_request request = run_search_root(step->job, root->time_ms, 0, 0);
     bool is_wanted = false, has_unreached = false, has_failed = false;
     retry_reset(repeat);
     repeat->is_step = true;
+    repeat->choice = choice;
     repeat->job = name_short_job(step->job);
     client_send(client, &request);
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
@@ -180,17 +181,21 @@ int retry_chain_continue(struct repeat *repeat, const struct chain_view *view, c
     AUTO_FREE bool *is_reopened = base_alloc(view->count + 1, sizeof *is_reopened);
     int status = COMMAND_DONE;
     RETURN_IF_ERROR(chain_proof_check(session, view, named, &proofs));
+    named = chain_view_find(view, named)->job; // outlasts retry_reset()
     for (size_t i = 0; i < view->count; i++) {
         const struct control_run *step = &view->steps[i];
         const size_t signed_count = session->record_count;
         is_reopened[i] = follows_marked(view, i, is_reopened);
         if (!chain_view_is_retryable(step) || (step->is_clean_up && is_reopened[i]))
             continue;
+        const enum retry_choice choice = strcmp(step->job, named) == 0 ? RETRY_NAMED
+                                         : proofs[i].follows_named     ? RETRY_FOLLOWS_NAMED
+                                                                       : RETRY_CHOSEN_BY_AGENT;
         if (!proofs[i].incarnation)
             status =
                 print_failure("%s is no longer a step of that chain, so it is left out; see `katydid graph`",
                               name_short_job(step->job));
-        else if (sign_step(repeat, step, &view->chain.root, is_reopened[i]) != COMMAND_DONE)
+        else if (sign_step(repeat, step, &view->chain.root, is_reopened[i], choice) != COMMAND_DONE)
             status = COMMAND_FAILED;
         if (session->record_count == signed_count)
             continue;

@@ -5,6 +5,7 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_search.h"
+#include "node/cli/client/signed_results.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
@@ -82,6 +83,7 @@ int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
         const bool has_departed = !is_member(repeat, &members, &row->target);
         if (is_wanted && !has_departed && !may_still_run(row)) {
             repeat->node = repeat->target_count ? NULL : node;
+            repeat->node_id = row->target;
             *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;
             continue;
         }
@@ -150,7 +152,7 @@ static int choose_items(struct repeat *repeat, const struct definition *definiti
     uint8_t *done = memset(arena_alloc(&repeat->arena, size, 1), 0, size);
     for (size_t i = 0; i < repeat->tasks.count; i++) {
         const struct control_run *task = &repeat->tasks.rows[i];
-        const uint32_t index = task->task_number - 1;
+        const uint32_t index = spread_task_of(&task->target).number - 1;
         if (!repeat->is_again && run_status_of_reply(task) == LEDGER_OK &&
             task->list_tag == values_list_tag(&request->list, definition->each.key) &&
             index < request->list.count) {
@@ -217,5 +219,30 @@ int retry_tasks_keep_files(struct repeat *repeat)
                                  "awaited; try again then, or use `katydid run %s`",
                                  name_short_job(graph->jobs[i].name), repeat->job, repeat->job);
     }
+    return COMMAND_DONE;
+}
+
+int retry_tasks_prove_kept(struct repeat *repeat)
+{
+    CLEANUP(signed_results_deinit) struct signed_results results = {0};
+    const struct control_run *run = repeat->run;
+    const struct content_ref *files = &repeat->request.kept_files;
+    const struct result_query query = {run->job, run->due_ms, .cause = &run->cause};
+    const bool has_new_files = repeat->request.keeps_files && files->size_bytes &&
+                               !content_ref_equal(files, &repeat->old.kept_files);
+    if (repeat->is_again || (!repeat->tasks.count && !has_new_files))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(signed_results_load(&repeat->session, &query, &(struct upstream_key){.root = run->root},
+                                        &repeat->arena, &results));
+    size_t unproven_count = 0;
+    for (const struct control_run *task = repeat->tasks.rows; task < repeat->tasks.rows + repeat->tasks.count;
+         task++)
+        unproven_count += run_status_of_reply(task) == LEDGER_OK &&
+                          !signed_results_prove(
+                              &results, &(struct signed_results_filter){task->target, .status = LEDGER_OK});
+    if (unproven_count)
+        retry_doubt(repeat, "%s of that run succeeded", print_count(unproven_count, "task").text);
+    if (has_new_files && !signed_results_prove(&results, &(struct signed_results_filter){.files = files}))
+        retry_doubt(repeat, "these are the files of the tasks that succeeded");
     return COMMAND_DONE;
 }
