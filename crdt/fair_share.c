@@ -50,6 +50,8 @@ const struct share_table SHARE_BACKLOG = // the store's size sets its budget
 const struct share_table SHARE_BACKFILLS =
     TABLE(2000, 0, "waiting backfill runs",
           "wait for them or cancel them, then repeat this backfill with --missing");
+const struct share_table SHARE_TIME = // half of the network process's
+    TABLE(0, 0, "this node's time", "its input waits; if that goes on, find out what it sends");
 const struct share_table SHARE_AUDIT = // the store sets its budget
     TABLE(0, 0, "the history of changes",
           "check `katydid history`, then replace the key or raise `agent --store-size` on each peer");

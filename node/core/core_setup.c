@@ -137,6 +137,7 @@ void core_free(struct core *core)
     timer_queue_deinit(&core->self.timers);
     zones_deinit(&core->self.zones);
     quarantine_deinit(&core->self.quarantine);
+    time_share_deinit(&core->self.time_shares);
     member_events_deinit(&core->sources.member_events);
     webhooks_deinit(&core->sources.webhooks);
     buffer_deinit(&core->sources.line_payload);

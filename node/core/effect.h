@@ -19,9 +19,11 @@ enum effect_kind {
     EFFECT_STREAM_OPEN,
     EFFECT_STREAM_SEND,
     EFFECT_STREAM_CLOSE, // close after pending data is sent
-    EFFECT_NOTICE,       // write one line to the process log
-    EFFECT_EXIT,         // stop the agent because the node has left the fleet
-    EFFECT_RESTART,      // restart this process once all writes are done, reloading from disk
+    EFFECT_STREAM_PAUSE, // stop reading, so that the sender has to wait; bytes may still arrive
+    EFFECT_STREAM_RESUME,
+    EFFECT_NOTICE,  // write one line to the process log
+    EFFECT_EXIT,    // stop the agent because the node has left the fleet
+    EFFECT_RESTART, // restart this process once all writes are done, reloading from disk
 };
 
 // Setting this metadata key makes the store overwrite what its files still hold of deleted records. The store

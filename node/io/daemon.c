@@ -79,6 +79,7 @@ struct daemon {
     uv_signal_t terminate, restart;
     struct gap gap;
     uint64_t cpu_ns, cpu_sampled_ms; // CPU time of this thread, and when it was sampled
+    uint64_t busy_ms;                // duration of the last event
     struct interfaces interfaces;
     struct listen_result listen;
     struct reason listen_problems; // as last reported
@@ -162,6 +163,10 @@ static void perform(struct daemon *daemon, const struct effect *effect)
     case EFFECT_STREAM_CLOSE:
         tcp_finish(&daemon->tcp, effect->is.stream.stream);
         return;
+    case EFFECT_STREAM_PAUSE:
+    case EFFECT_STREAM_RESUME:
+        tcp_pause(&daemon->tcp, effect->is.stream.stream, effect->kind == EFFECT_STREAM_PAUSE);
+        return;
     case EFFECT_NOTICE:
         process_log(effect->is.notice.level, "%s", effect->is.notice.text);
         return;
@@ -186,10 +191,12 @@ static void handle_event(struct feed *feed, struct event *event)
     event->gap_ms += gap_wake(&daemon->gap, event->boottime_ns);
     const uint64_t suspended_ms = gap_suspended_ms(&daemon->gap, event->now_ms, event->boottime_ns);
     event->gap_ms = MAX_OF(event->gap_ms, suspended_ms);
+    event->busy_ms = daemon->busy_ms;
     core_step(daemon->core, event);
     crash_log_on_progress();
     while (core_next_effect(daemon->core, &effect))
         perform(daemon, &effect);
+    daemon->busy_ms = clock_now_ms() - event->now_ms;
     runner_peer_on_progress(&daemon->runner, event->now_ms);
     sample_cpu_time(daemon);
 }

@@ -410,6 +410,17 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
     }
 }
 
+void tcp_pause(struct tcp *tcp, uint64_t id, bool is_paused)
+{
+    struct tcp_stream *stream = tree_find(&tcp->streams, &id);
+    if (!stream || stream->state != OPEN)
+        return;
+    if (is_paused)
+        uv_read_stop((uv_stream_t *)&stream->handle);
+    else // fails only for a stream whose end has been read, which is reported anyway
+        (void)uv_read_start((uv_stream_t *)&stream->handle, on_alloc, on_read);
+}
+
 static void finished(uv_shutdown_t *request, int status)
 {
     (void)status;

@@ -62,8 +62,9 @@ int tcp_hold_ports(struct tcp *tcp, int to) WARN_UNUSED;
 void tcp_start(struct tcp *tcp);
 void tcp_connect(struct tcp *tcp, uint64_t stream, const struct address *to);
 void tcp_send(struct tcp *tcp, uint64_t stream, struct bytes data);
-void tcp_finish(struct tcp *tcp, uint64_t stream); // closes the stream after flushing it
-void tcp_tick(struct tcp *tcp, uint64_t now_ms);   // enforces timeouts; call on each heartbeat
+void tcp_pause(struct tcp *tcp, uint64_t stream, bool is_paused); // stops or resumes reading
+void tcp_finish(struct tcp *tcp, uint64_t stream);                // closes the stream after flushing it
+void tcp_tick(struct tcp *tcp, uint64_t now_ms);                  // enforces timeouts; call on each heartbeat
 void tcp_close(struct tcp *tcp);
 
 #endif

@@ -229,6 +229,11 @@ void stream_receive(struct stream *stream, struct bytes bytes)
     buffer_add(&stream->input, bytes.data, bytes.size);
 }
 
+size_t stream_input_size(const struct stream *stream)
+{
+    return stream->input.size - stream->consumed;
+}
+
 // Sets *ret_message to the next complete message, if there is one. The length is validated as soon as it
 // arrives.
 static int next_message(struct stream *stream, struct bytes *ret_message)

@@ -120,6 +120,7 @@ void stream_deinit(struct stream *stream); // erases the keys; safe on a zeroed 
 // Buffers bytes read from the socket. Afterwards, call stream_next until it returns false.
 void stream_receive(struct stream *stream, struct bytes bytes);
 bool stream_next(struct stream *stream, struct stream_event *ret_event);
+size_t stream_input_size(const struct stream *stream); // bytes that stream_next has yet to consume
 
 // Accepts an incoming stream by sending the second handshake message. Call it at any time after
 // STREAM_EVENT_CALLED. Returns 0 or the error that broke the stream.

@@ -159,6 +159,9 @@ static void perform(struct sim_node *node, const struct effect *effect)
         sim_trace(sim, effect->is.stream.data.data, effect->is.stream.data.size);
         perform_stream(node, effect);
         return;
+    case EFFECT_STREAM_PAUSE: // the wires have no receive window
+    case EFFECT_STREAM_RESUME:
+        return;
     case EFFECT_NOTICE:
         if (!sim->ignores_wording)
             sim_trace(sim, effect->is.notice.text, strlen(effect->is.notice.text));

@@ -17,6 +17,7 @@
 #include "node/core/fleet/state/inquiries.h"
 #include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/state/quarantine.h"
+#include "node/core/fleet/state/time_share.h"
 #include "node/core/fleet/state/time_zones.h"
 #include "node/core/fleet/state/timer_queue.h"
 #include "node/core/fleet/state/verified_records.h"
@@ -92,6 +93,7 @@ struct self {
     struct event_set events; // unexpired custom events (causes/custom_events.h)
     struct zones zones;
     struct quarantine quarantine;
+    struct time_shares time_shares;
     struct verified_records verified;
 
     struct metrics metrics;

@@ -29,7 +29,7 @@ enum link_index {
     LINK_BY_ID,
     LINK_BY_NODE,   // the links whose other end is known
     LINK_BY_RELAY,  // relayed links, by relay and channel
-    LINK_DEFERRING, // the links that have deferred requests
+    LINK_DEFERRING, // the links that have deferred requests or input
     LINK_INDEX_COUNT,
 };
 

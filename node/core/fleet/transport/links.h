@@ -51,6 +51,7 @@ struct link {
     bool is_outdated; // the joining peer's version is below the fleet's minimum
     bool is_closing;  // close once all output is written
     bool is_reading;  // input is being handled; no more may be fed into the stream now
+    bool is_paused;   // its input waits for the worker's share of time (handlers/peer_input.h)
     bool is_stalled;  // a ping is overdue (link_monitor.h)
     bool is_kept;     // the link is needed while it is idle, and gets keepalives
     bool is_shared;   // the link has carried something else than queries of this node and their replies

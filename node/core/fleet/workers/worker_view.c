@@ -440,12 +440,14 @@ static bool version_allows(const struct self *self, const struct table_job *row,
         struct definition definition;
         if (record->kind != TABLE_RECORD_DEFINITION || !(event || record == wanted))
             continue;
+        const bool was_replaced = event && event->stamp > until;
+        until = record->stamp;
+        if (was_replaced)
+            continue;
         table_record_definition(record, &arena, &definition);
         if (selects(&definition, worker) &&
-            (!event || (event->stamp <= until && !table_record_is_denied(record) &&
-                        listens_to(self, &definition, event))))
+            (!event || (!table_record_is_denied(record) && listens_to(self, &definition, event))))
             return true;
-        until = record->stamp;
     }
     return false;
 }

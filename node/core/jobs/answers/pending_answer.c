@@ -26,6 +26,7 @@ static void answer_free(struct answer *answer)
     for (size_t i = 0; i < answer->put_count; i++)
         free((char *)(uintptr_t)answer->puts[i].text);
     free(answer->puts);
+    free(answer->records);
     buffer_deinit(&answer->cause_record);
     output_chain_deinit(&answer->output);
     free(answer->unreachable);

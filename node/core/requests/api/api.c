@@ -314,6 +314,7 @@ void api_continue_request(void *context, struct timeout *timer)
         [ANSWER_SETTLING] = api_status_ask,
         [ANSWER_METRICS_SEND] = api_metrics_list,
         [ANSWER_COUNTING] = continue_counting,
+        [ANSWER_ADMITTING] = api_put_more,
         [ANSWER_STORING] = end_if_disk_is_full,
     };
     struct api *api = context;

@@ -285,6 +285,7 @@ void api_why_done(struct api *api, struct answer *answer);
 // Accepts signed records from a client, and replies once they are on disk here and on a peer. Events that a
 // client submits are handled in the same way (api_put_records.c).
 void api_put(struct api *api, uint64_t client, const struct control_request *request);
+void api_put_more(struct api *api, struct answer *answer); // goes on with records that had to wait
 void api_put_done(struct api *api, struct answer *answer); // replies, unless a disk is still awaited
 void api_emit(struct api *api, uint64_t client, const struct control_request *request);
 

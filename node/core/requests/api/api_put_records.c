@@ -13,6 +13,7 @@
 #include "node/core/fleet/transport/links.h"
 #include "node/core/fleet/transport/table_sync.h"
 #include "node/core/jobs/answers/pending_answer.h"
+#include "node/core/jobs/causes/job_completions.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/causes/webhooks.h"
 #include "node/core/jobs/deliveries/inbox_arrivals.h"
@@ -72,10 +73,10 @@ static bool is_revocation(struct bytes record)
 }
 
 // Judges the request as a whole, because a new grant or the replacement of a node also contains a revocation.
-static bool only_revokes(const struct control_request *request)
+static bool only_revokes(const struct bytes *records, size_t count)
 {
-    for (size_t i = 0; i < request->record_count; i++)
-        if (!is_revocation(request->records[i]))
+    for (size_t i = 0; i < count; i++)
+        if (!is_revocation(records[i]))
             return false;
     return true;
 }
@@ -221,8 +222,6 @@ static int ingest_at_pace(struct api *api, struct bytes record, struct ingest_re
     struct definition job;
     const bool is_restricted =
         !envelope_parse(record, &envelope) && share_key_is_restricted(&self->authority, &envelope.signer);
-    if (is_restricted && envelope.kind == ENVELOPE_EVENT)
-        ingest_apply_changes(api->ingest); // the same request may have added listeners
     const uint32_t backdated = is_restricted && envelope.kind == ENVELOPE_DEFINITION &&
                                        !definition_decode(envelope.body, &arena, &job)
                                    ? event_trigger_find_backdated(self, &job)
@@ -342,22 +341,74 @@ static void copy_to_peers(struct api *api, struct answer *answer, const struct b
     answer->query = answer->waiting ? answer->query : 0;
 }
 
-void api_put(struct api *api, uint64_t client, const struct control_request *request)
+// Ingests the records that are left, until one has to wait. Returns the monotonic time until then, or 0.
+static uint64_t ingest_some(struct api *api, struct answer *answer, const struct bytes *records, size_t count)
 {
-    AUTO_FREE struct bytes *accepted = base_alloc(request->record_count + 1, sizeof *accepted);
-    size_t accepted_count = 0;
-    struct answer *answer = answer_new(api->answers, client, request);
-    answer_await_disk(api->answers, answer);
-    answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
-    const bool is_urgent = only_revokes(request);
-    for (size_t i = 0; i < request->record_count; i++)
-        ingest_one(api, answer, request->records[i], is_urgent);
+    struct self *self = api->self;
+    const bool is_urgent = only_revokes(records, count);
+    struct node_id payer = {{0}};
+    uint64_t until_ms = 0;
+    for (bool has_changes = false; answer->put_count < count;) {
+        struct envelope envelope = {0};
+        const bool is_restricted = !envelope_parse(records[answer->put_count], &envelope) &&
+                                   share_key_is_restricted(&self->authority, &envelope.signer);
+        const bool is_event = envelope.kind == ENVELOPE_EVENT;
+        // A step has one payer. An event is charged for its listeners, which earlier records may have
+        // changed.
+        const bool needs_step = (is_event && has_changes) ||
+                                (!node_id_is_zero(&payer) && !node_id_equal(&payer, &envelope.signer));
+        if (is_restricted)
+            until_ms = needs_step ? self->now_ms + 1 : time_share_defer(self, &envelope.signer);
+        if (until_ms)
+            break;
+        ingest_one(api, answer, records[answer->put_count], is_urgent);
+        if (answer->puts[answer->put_count - 1].outcome != CONTROL_PUT_ADDED)
+            continue;
+        has_changes |= !is_event;
+        if (is_restricted)
+            payer = envelope.signer;
+    }
     ingest_apply_changes(api->ingest);
+    if (!node_id_is_zero(&payer)) { // it also pays for the indexes that it has outdated, not their next user
+        time_share_add(self, &payer, TIME_SHARE_STEP_UNITS);
+        (void)event_trigger_listeners(api->ingest->schedule);
+        completions_refresh(api->ingest->sources);
+    }
+    return until_ms;
+}
+
+// Returns a copy of the list and its records, in one allocation.
+static struct bytes *copy_records(const struct bytes *records, size_t count)
+{
+    size_t size = count * sizeof *records;
+    for (size_t i = 0; i < count; i++)
+        size += records[i].size;
+    struct bytes *copy = base_alloc(size, 1);
+    uint8_t *data = (uint8_t *)(copy + count);
+    for (size_t i = 0; i < count; data += records[i++].size)
+        copy[i] = bytes_of(records[i].size ? memcpy(data, records[i].data, records[i].size) : data,
+                           records[i].size);
+    return copy;
+}
+
+static void put_records(struct api *api, struct answer *answer, const struct bytes *records, size_t count)
+{
+    const uint64_t until_ms = ingest_some(api, answer, records, count);
+    if (until_ms) {
+        answer->records = answer->records ? answer->records : copy_records(records, count);
+        answer->record_count = count;
+        answer->stage = ANSWER_ADMITTING;
+        answer_continue_at(api->answers, answer, until_ms);
+        return;
+    }
+    AUTO_FREE struct bytes *accepted = base_alloc(count + 1, sizeof *accepted);
+    size_t accepted_count = 0;
+    answer_await_disk(api->answers, answer);
     for (size_t i = 0; i < answer->put_count; i++) {
         if (answer->puts[i].outcome == CONTROL_PUT_ADDED)
             push_request(api, &answer->puts[i].record);
         if (answer->puts[i].outcome != CONTROL_PUT_REFUSED)
-            accepted[accepted_count++] = request->records[i];
+            accepted[accepted_count++] = records[i];
     }
     if (answer->replicas && accepted_count)
         copy_to_peers(api, answer, accepted, accepted_count);
@@ -367,6 +418,18 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
         answer_close(api->answers, answer, 5,
                      "this node has applied the revocation and is sending it to the others, but cannot save "
                      "it because its disk has failed; check on another node");
+}
+
+void api_put(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
+    put_records(api, answer, request->records, request->record_count);
+}
+
+void api_put_more(struct api *api, struct answer *answer)
+{
+    put_records(api, answer, answer->records, answer->record_count);
 }
 
 void api_put_done(struct api *api, struct answer *answer)

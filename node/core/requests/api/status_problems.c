@@ -447,6 +447,21 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     }
 }
 
+static void find_slowed_senders(const struct api *api, struct problem_list *found)
+{
+    const struct time_shares *shares = &api->self->time_shares;
+    for (size_t i = 0; i < shares->count; i++) {
+        const struct node_id *id = &shares->accounts[i].sender;
+        if (!time_share_is_used_up(api->self, &shares->accounts[i]))
+            continue;
+        if (directory_find(&api->self->directory, id))
+            problem_add(found, problem_about_node(api, id),
+                        share_explain(&SHARE_TIME, "worker", fleet_node_name(api->fleet, id)));
+        else
+            report_key(api, &SHARE_TIME, id, found);
+    }
+}
+
 static void report_sender(const struct api *api, const struct event_set_item *event,
                           struct problem_list *found)
 {
@@ -463,6 +478,7 @@ static void find_full_shares(const struct api *api, struct problem_list *found)
 {
     const struct event_set *events = &api->self->events;
     find_full_keys(api, found);
+    find_slowed_senders(api, found);
     find_full_inboxes(&api->ingest->sources->deliveries, found);
     for (size_t i = 0; i < events->shares.count; i++) {
         const struct share_owner *owner = &events->shares.items[i].owner;

@@ -8,6 +8,7 @@
 #include "gossip/gossip.h"
 #include "gossip/random.h"
 #include "node/core/core_state.h"
+#include "node/core/fleet/state/outbox.h"
 #include "node/core/fleet/transport/connection_limit.h"
 #include "node/core/fleet/transport/datagram_peers.h"
 #include "node/core/fleet/transport/link_monitor.h"
@@ -303,21 +304,43 @@ static bool is_request(uint8_t type)
            message_is_query(type) || !message_is_known(type);
 }
 
+static bool is_from_worker(const struct core *core, const struct link *link)
+{
+    return link->is_open && !link->is_joining && fleet_is_worker(&core->fleet, &link->node);
+}
+
+static bool is_out_of_time(struct core *core, const struct link *link)
+{
+    return is_from_worker(core, link) && time_share_defer(&core->self, &link->node);
+}
+
+// Like route_message(), at the sender's expense if it is a worker. Content costs it nothing, because this
+// node has asked for that.
+static bool route_charged(struct core *core, const struct link *link, uint8_t type, struct bytes body)
+{
+    if (is_from_worker(core, link) && type != MESSAGE_CHUNK)
+        time_share_add(&core->self, &link->node, is_request(type) ? TIME_SHARE_REQUEST_UNITS : 1);
+    return route_message(core, &link->node, type, body);
+}
+
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)
 {
     return links_is_full(&core->net, link) || link->replies.size ||
            (message_is_query(type) && peer_query_is_busy(&core->ingest, &link->node));
 }
 
+static void read_frames(struct core *core, struct link *link);
+
 static void serve_link(struct core *core, struct link *link)
 {
     size_t served = 0;
     links_flush_replies(&core->net, link);
     struct reader reader = reader_of(buffer_view(&link->requests));
-    while (reader_has_more(&reader) && !has_to_wait(core, link, reader.rest.data[0])) {
+    while (reader_has_more(&reader) && !has_to_wait(core, link, reader.rest.data[0]) &&
+           !is_out_of_time(core, link)) {
         uint8_t type = reader_u8(&reader);
         struct bytes body = reader_bytes(&reader, reader_u32(&reader));
-        if (!route_message(core, &link->node, type, body)) {
+        if (!route_charged(core, link, type, body)) {
             core->self.rejected++;
             links_close(&core->net, link);
             return;
@@ -325,10 +348,12 @@ static void serve_link(struct core *core, struct link *link)
         served = link->requests.size - reader.rest.size;
     }
     buffer_drop_front(&link->requests, served);
-    if (link->requests.size || link->replies.size)
-        return;
-    buffer_deinit(&link->requests);
-    link_table_unindex(&core->net.links, link, LINK_DEFERRING);
+    if (link->is_paused) {
+        read_frames(core, link); // which may close it
+    } else if (!link->requests.size && !link->replies.size) {
+        buffer_deinit(&link->requests);
+        link_table_unindex(&core->net.links, link, LINK_DEFERRING);
+    }
 }
 
 void peer_input_serve(struct core *core)
@@ -544,7 +569,7 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
         // Refuse a relayed link nested inside another: handling it could re-enter the code for a link that is
         // still being processed
         return false;
-    return route_message(core, &link->node, type, body);
+    return route_charged(core, link, type, body);
 }
 
 static bool handle_event(struct core *core, struct link *link, const struct stream_event *event)
@@ -583,16 +608,24 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
     return false;
 }
 
-void peer_input_bytes(struct core *core, uint64_t id, struct bytes data)
+static void set_paused(struct core *core, struct link *link, bool is_paused)
 {
-    struct link *link = links_find(&core->net, id);
+    if (is_paused)
+        link_table_index(&core->net.links, link, LINK_DEFERRING);
+    if (is_paused != link->is_paused && !links_is_relayed(link)) // a relayed one stops by lack of pongs
+        outbox_stream(&core->self.outbox, is_paused ? EFFECT_STREAM_PAUSE : EFFECT_STREAM_RESUME, link->id,
+                      NULL, NULL);
+    link->is_paused = is_paused;
+}
+
+static void read_frames(struct core *core, struct link *link)
+{
+    const uint64_t id = link->id;
     struct stream_event event;
-    if (!link)
-        return;
-    assert(!link->is_reading);
-    link_monitor_on_received(&core->net, link);
-    stream_receive(&link->stream, data);
-    while (stream_next(&link->stream, &event)) {
+    for (;;) {
+        set_paused(core, link, stream_input_size(&link->stream) && is_out_of_time(core, link));
+        if (link->is_paused || !stream_next(&link->stream, &event))
+            return;
         link->is_reading = true;
         bool stays_open = handle_event(core, link, &event);
         link->is_reading = false;
@@ -604,4 +637,20 @@ void peer_input_bytes(struct core *core, uint64_t id, struct bytes data)
             return;
         }
     }
+}
+
+void peer_input_bytes(struct core *core, uint64_t id, struct bytes data)
+{
+    struct link *link = links_find(&core->net, id);
+    if (!link)
+        return;
+    if (link->is_paused && stream_input_size(&link->stream) > PEER_INPUT_PAUSED_SIZE_MAX) {
+        core->self.rejected++;
+        links_close(&core->net, link);
+        return;
+    }
+    assert(!link->is_reading);
+    link_monitor_on_received(&core->net, link);
+    stream_receive(&link->stream, data);
+    read_frames(core, link);
 }

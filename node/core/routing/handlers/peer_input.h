@@ -15,6 +15,9 @@
 // have been sent on a link, further requests are queued in order until the data has drained
 // (EVENT_STREAM_DRAINED). A peer that keeps sending requests without reading is disconnected. Other messages
 // are always processed, or two nodes sending each other a lot of data would deadlock.
+//
+// A worker's input also waits for its share of this node's time (state/time_share.h). The link is not read
+// meanwhile.
 #ifndef NODE_CORE_ROUTING_HANDLERS_PEER_INPUT_H
 #define NODE_CORE_ROUTING_HANDLERS_PEER_INPUT_H
 
@@ -24,7 +27,8 @@ struct address;
 struct core;
 
 enum {
-    PEER_INPUT_WAITING_SIZE_MAX = 256 * 1024, // maximum bytes of queued requests per link
+    PEER_INPUT_WAITING_SIZE_MAX = 256 * 1024,     // maximum bytes of queued requests per link
+    PEER_INPUT_PAUSED_SIZE_MAX = 4 * 1024 * 1024, // and of input that arrives on a paused one
 };
 
 void peer_input_datagram(struct core *core, const struct address *from, struct bytes packet);
@@ -32,8 +36,8 @@ void peer_input_datagram(struct core *core, const struct address *from, struct b
 void peer_input_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted);
 // Handles bytes received on a direct or relayed link. The link may be freed by this call.
 void peer_input_bytes(struct core *core, uint64_t id, struct bytes data);
-// Handles the peers' requests that were queued while their link was congested and can now be answered. Called
-// in every step of the event loop.
+// Handles the queued requests and the paused input that need wait no longer. Called in every step of the
+// event loop.
 void peer_input_serve(struct core *core);
 
 #endif
