@@ -207,6 +207,21 @@ static bool is_stale(const struct members_node *member, const struct envelope *e
            claims_compare(alive.generation, alive.incarnation, member) < 0;
 }
 
+// Returns true if a peer's suspicion is of an earlier version of its target, which has refuted it. The
+// reaction is the same as to a stale alive record. A partition leaves hundreds of these.
+static bool is_refuted(const struct fleet *fleet, const struct envelope *envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct member_suspicion suspicion;
+    if (envelope->kind != ENVELOPE_SUSPICION || fleet_is_worker(fleet, &envelope->signer) ||
+        member_suspicion_decode(envelope->body, &arena, &suspicion) ||
+        node_id_equal(&suspicion.target, &fleet->self->id))
+        return false;
+    const struct members_node *target = gossip_find(fleet->gossip, &suspicion.target);
+    return target && target->record.size &&
+           claims_compare(suspicion.generation, suspicion.incarnation, target) < 0;
+}
+
 // Returns true if a membership record's signature need not be verified: the record comes from our disk, or is
 // identical to or older than the one we hold. This matters when a whole fleet starts, as nodes then exchange
 // full member lists and verifying them would take most of the CPU time.
@@ -244,7 +259,7 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     if (record->is_repair && !node_id_is_zero(&record->from) && !node->is_revoked &&
         gossip_has_record(fleet->gossip, record))
         return true;
-    bool is_trusted = is_verified(record, member, &envelope);
+    bool is_trusted = is_verified(record, member, &envelope) || is_refuted(fleet, &envelope);
     fleet->self->effort.signatures += !is_trusted;
     if (node->is_revoked ||
         (!is_trusted && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL)))
