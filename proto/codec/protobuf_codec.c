@@ -105,10 +105,10 @@ static uint64_t codec_read_number(struct codec *codec, const struct codec_field 
         return value ? value : 1;
     if (field->lower == 0 && field->upper == 0)
         return value;
-    codec_check(codec,
-                is_signed ? (int64_t)value >= (int64_t)field->lower && (int64_t)value <= (int64_t)field->upper
-                          : value >= field->lower && value <= field->upper);
-    return value;
+    const bool is_low = is_signed ? (int64_t)value < (int64_t)field->lower : value < field->lower;
+    const bool is_high = is_signed ? (int64_t)value > (int64_t)field->upper : value > field->upper;
+    codec_check(codec, field->is_clamped || !(is_low || is_high));
+    return is_low ? field->lower : is_high ? field->upper : value;
 }
 
 // ---- names, texts and ids, all encoded as bytes ----

@@ -46,6 +46,7 @@ struct codec_field {
     uint16_t number; // field number in the .proto file
     enum codec_rule rule;
     bool is_optional;      // the field may be absent; the member is then zero, or NULL for a text
+    bool is_clamped;       // a number beyond its range is read as the nearest valid one
     uint16_t offset, size; // position and size of the member; for a list, the size of one item
     uint16_t count_offset; // offset of a list's size_t count
     uint16_t key_size;     // list items must be unique in their first `key_size` bytes; 0 allows duplicates
@@ -82,6 +83,12 @@ struct codec_record {
 #define CODEC_NUMBER(field, type, member, min, max)                                                          \
     {                                                                                                        \
         CODEC_ROW(field, CODEC_IS_NUMBER, type, member), .lower = (uint64_t)(min), .upper = (uint64_t)(max)  \
+    }
+// For a number that is only displayed, and must not spoil its message.
+#define CODEC_CLAMPED(field, type, member, min, max)                                                         \
+    {                                                                                                        \
+        CODEC_ROW(field, CODEC_IS_NUMBER, type, member), .is_clamped = true, .lower = (uint64_t)(min),       \
+                                                         .upper = (uint64_t)(max)                            \
     }
 #define CODEC_ANY(field, type, member)                                                                       \
     {                                                                                                        \

@@ -332,6 +332,17 @@ static void too_many_records_are_refused(void **state)
     buffer_deinit(&wire);
 }
 
+// A backdated request of any key can cause such a time.
+static void a_span_beyond_its_range_spoils_no_reply(void **state)
+{
+    (void)state;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct control_reply reply = {
+        .kind = CONTROL_REPLY_QUEUE_ENTRY,
+        .is.queue_entry = {.job = "main/a", .state = CONTROL_WAITING, .waited_ms = LIMIT_PERIOD_MS_MAX + 1}};
+    assert_int_equal(reply_again(&reply, &arena).is.queue_entry.waited_ms, LIMIT_PERIOD_MS_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -348,6 +359,7 @@ int main(void)
         cmocka_unit_test(only_the_last_reply_may_be_empty),
         cmocka_unit_test(a_text_that_is_too_long_is_refused),
         cmocka_unit_test(too_many_records_are_refused),
+        cmocka_unit_test(a_span_beyond_its_range_spoils_no_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
