@@ -74,6 +74,8 @@ class Names(Desk):
         exported = self.one.run("export", status=fleet.FAILED)
         self.assertIn("lab/odd is left out", exported.stderr)
         self.assertIn("2 unchanged", self.one.run("apply", "-", stdin=exported.stdout).stdout)
+        self.one.run("key", "revoke", "guest")
+        self.assertIn("lab/odd is left out", self.one.run("export").stderr)
 
     def test_export_says_when_apply_would_refuse_its_size(self):
         guest = self.one.operator("guest", *LAB)

@@ -245,6 +245,8 @@ static int add_job(void *context, const struct job_view *view)
     if (job_view_check_supported(view) != COMMAND_DONE ||
         check_readable(&exporting->session->trust, view) != COMMAND_DONE) {
         job_view_skip(&exporting->session->client, view->job);
+        // The export lacks nothing that could run if the job's key is revoked.
+        exporting->session->client.skipped_count -= view->signed_.permission != PERMISSION_GRANTED;
         return COMMAND_DONE;
     }
     const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
