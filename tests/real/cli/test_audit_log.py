@@ -35,6 +35,22 @@ class History(fleet_case.FleetCase):
         self.assertIn("only from a peer", " ".join(worker.run("resume", "job", status=fleet.FAILED).stderr.split()))
         self.assertNotIn("refused", worker.run(*bob, "resume", "job", status=None).stderr)
 
+    def test_an_event_or_request_that_only_a_worker_had_is_listed_with_its_run(self):
+        one = self.fleet.first_node()
+        worker = self.fleet.join("w", one, "--worker")
+        one.add("job", "--node", "w", "--event", "go", "--", "true")
+        fleet.wait_until(lambda: worker.run("show", "job", status=None).returncode == 0, 60, "the worker has the job")
+        one.stop()
+        for command in ("emit", "go"), ("run", "job"):
+            worker.run(*command, status=None)
+        fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "both have run")
+        worker.stop()
+        store_files.execute(worker, "DELETE FROM record WHERE kind IN (0x23, 0x50)")  # as their expiry would
+        one.start()
+        worker.start()
+        fleet.wait_until(lambda: sorted(row["action"] for row in changes(one) if row["action"] in ("emit", "run")) == ["emit", "run"],
+                         60, "both are listed, once")
+
     def test_conditions_and_streams_are_named(self):
         one = self.fleet.first_node()
         one.add("feed", "--node", "one", "--stream", "sleep 999", "--when", "command=test -d /", "--", "true")

@@ -276,3 +276,27 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
         outbox_notice(&self->outbox, EFFECT_INFO, "audit: continued %.32s: %.*s", hash, COMMAND_SIZE_MAX,
                       (const char *)command.data + at);
 }
+
+void audit_gate_on_cause(struct self *self, struct bytes record)
+{
+    struct envelope envelope;
+    if (!record.size || envelope_parse(record, &envelope) ||
+        (envelope.kind != ENVELOPE_EVENT && envelope.kind != ENVELOPE_RUN_REQUEST))
+        return;
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(&self->authority, &envelope.signer);
+    if (!signer)
+        return;
+    struct record_id id = envelope_id(&envelope, &self->fleet, &signer->key);
+    const struct hash mark = hash_tagged("katydid-logged-cause", record); // many workers may bring it
+    if (event_set_find(&self->events, &id.hash) || table_find_record(&self->table, &id) ||
+        verified_records_has(&self->verified, bytes_of(&mark, sizeof mark)) ||
+        envelope_verify(&envelope, &self->fleet, &signer->key, &id))
+        return;
+    verified_records_add(&self->verified, bytes_of(&mark, sizeof mark));
+    const enum effect_write_class class =
+        self->storage == EVENT_STORAGE_OK ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY;
+    if (envelope.kind == ENVELOPE_RUN_REQUEST) // the store logs a request only with the record itself
+        add_routine(self, &envelope, class);
+    audit_gate_on_accepted(self, &envelope, &id, class);
+}

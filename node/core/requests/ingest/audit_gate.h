@@ -24,5 +24,8 @@ const char *audit_gate_find_evasion(const struct self *self, struct bytes record
 // authors. `class` is that of the record's own write.
 void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id,
                             enum effect_write_class class);
+// Logs the operator's event or request that a worker's run carries, unless this peer has that record. The
+// worker may have taken it from a client, and it may have expired before any peer accepted it.
+void audit_gate_on_cause(struct self *self, struct bytes record);
 
 #endif

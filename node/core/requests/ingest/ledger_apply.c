@@ -27,6 +27,7 @@
 #include "node/core/jobs/replication/ledger.h"
 #include "node/core/jobs/replication/ledger_writer.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/requests/ingest/audit_gate.h"
 #include "node/core/requests/ingest/ingest.h"
 #include "node/core/requests/reconcile/removed_triggers.h"
 #include "node/core/scheduling/ownership/takeover.h"
@@ -512,6 +513,9 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
     if (ingest->self->is_ready && row_occurrence(row))
         run_parameters_audit(ingest->self, row_parameters(row));
+    if (ingest->self->is_ready && row_occurrence(row) && ingest->ledger->audit.is_kept &&
+        fleet_is_worker(ingest->fleet, &row->signer))
+        audit_gate_on_cause(ingest->self, row_cause_record(row));
     // Treat a record as our own only if it is being loaded from our disk. A peer may send back a record that
     // we wrote while our clock was wrong and have since withdrawn.
     bool is_from_disk = !ingest->self->is_ready && is_self(ingest, &row->signer);
