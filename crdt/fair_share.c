@@ -47,9 +47,8 @@ const struct share_table SHARE_ALERTS =
 const struct share_table SHARE_BACKLOG = // the store's size sets its budget
     TABLE(0, 0, "the disk for waiting runs and history that cannot be pruned yet",
           "wait, cancel some, or raise `agent --store-size`");
-const struct share_table SHARE_BACKFILLS =
-    TABLE(2000, 0, "waiting backfill runs",
-          "wait for them or cancel them, then repeat this backfill with --missing");
+const struct share_table SHARE_REQUESTED = TABLE(2000, 0, "waiting manual and backfill runs of a job",
+                                                 "wait for them or cancel them, then ask again");
 const struct share_table SHARE_TIME = // half of the network process's
     TABLE(0, 0, "this node's time", "its input waits; if that goes on, find out what it sends");
 const struct share_table SHARE_AUDIT = // the store sets its budget

@@ -54,7 +54,7 @@ enum { SHARE_PORT_COUNT = 8 };
 
 extern const struct share_table SHARE_EVENTS, SHARE_JOBS, SHARE_TRIGGERS, SHARE_PACE, SHARE_WAITING,
     SHARE_DIRECTORY, SHARE_ZONES, SHARE_PORTS, SHARE_STREAMS, SHARE_WATCHERS, SHARE_WATCHED, SHARE_WATCH_TIME,
-    SHARE_CONDITIONS, SHARE_AUDIT, SHARE_BACKLOG, SHARE_BACKGROUND, SHARE_ALERTS, SHARE_BACKFILLS, SHARE_TIME;
+    SHARE_CONDITIONS, SHARE_AUDIT, SHARE_BACKLOG, SHARE_BACKGROUND, SHARE_ALERTS, SHARE_REQUESTED, SHARE_TIME;
 
 void share_deinit(struct share_accounts *accounts); // leaves them empty
 struct share_owner share_owner_of_key(const struct authority_log *log, const struct node_id *key);

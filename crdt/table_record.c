@@ -279,7 +279,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
         record->names_last_good = !hash_is_zero(&fields->body.definition.fallback);
     }
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
-        record->due_count = (uint16_t)run_request_due_count(&fields->body.request);
+        record->run_count = (uint16_t)run_request_run_count(&fields->body.request);
     const size_t id_count = fields->lift_count + record->names_last_good;
     record->lifts = id_count ? base_alloc(id_count, sizeof *record->lifts) : NULL;
     record->lift_count = (uint32_t)fields->lift_count;

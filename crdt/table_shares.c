@@ -5,7 +5,7 @@
 #include "crdt/scope_match.h"
 #include "crdt/table_job_merge.h"
 
-enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, DUE_TIME_BYTES = 2048, BURST_S = 2, WAITING_FACTOR = 16 };
+enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, RUN_BYTES = 2048, BURST_S = 2, WAITING_FACTOR = 16 };
 
 struct charge {
     struct tree_node by_owner; // must be the first member
@@ -56,14 +56,13 @@ void table_shares_clear(struct table_shares *shares)
 // name_glob() compares each byte from a wildcard on with at most each byte of a name. Charging for those
 // bytes bounds the work of matching a name against all patterns of a key, however it spreads them over jobs.
 // A one-off job counts as no trigger, so its least size bounds how many jobs one revocation has to stop.
-// Each due time of a backfill becomes a row in memory, which stays about as long as the request, even if
-// cancelled.
+// Each run that a request asks for becomes a row in memory, which can stay as long as the request.
 static struct share_amount use_of(const struct table_record *record)
 {
     const bool is_one_off = record->kind == TABLE_RECORD_DEFINITION && record->expires_ms;
     const uint64_t size = MAX_OF(record->size, is_one_off * (uint32_t)TABLE_SHARES_ONE_OFF_BYTES);
     return (struct share_amount){1, size + (uint64_t)record->wildcard_bytes * WILDCARD_FACTOR +
-                                        (uint64_t)record->due_count * DUE_TIME_BYTES};
+                                        (uint64_t)record->run_count * RUN_BYTES};
 }
 
 static void insert(struct table_shares *shares, struct charge *charge)

@@ -298,10 +298,10 @@ static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct ru
 
 CODEC_FUNCTIONS(run_request, struct run_request, REQUEST);
 
-uint32_t run_request_due_count(const struct run_request *request)
+uint32_t run_request_run_count(const struct run_request *request)
 {
     if (!request->from_ms)
-        return 0;
+        return request->action == RUN_REQUEST_RUN;
     if (request->due_count)
         return request->due_count;
     return request->from_ms == request->until_ms ? LIMIT_TRIGGER_COUNT_MAX : BACKFILL_COUNT_MAX;

@@ -135,9 +135,9 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
 bool run_request_is_retry(const struct run_request *request);
 
 enum { BACKFILL_COUNT_MAX = 1000 }; // due times per request, over all triggers
-// Returns the number of due times that a backfill declares, or else the most that it can have. 0 for other
-// requests.
-uint32_t run_request_due_count(const struct run_request *request);
+// Returns how many runs the request asks for. For a backfill, those are the due times that it declares, or
+// else the most that it can have.
+uint32_t run_request_run_count(const struct run_request *request);
 // Returns true if a retry names files or a list in place of those that a run has produced. Nodes cannot check
 // that claim, and jobs execute such files.
 bool run_request_names_content(const struct run_request *request);

@@ -1,4 +1,5 @@
 # test_fair_shares.py - whoever fills a shared table is refused and named, and the others go on.
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -72,12 +73,13 @@ class Shares(fleet_case.FleetCase):
         self.node.add("lab/a", "--daily", "12:00", "--", "sleep", "600")
         for _ in range(2):
             self.node.run("run", "lab/a", *since, *self.guest)
-        self.assertIn("share of waiting backfill", self.node.run("run", "lab/a", *since, "--wait", *self.guest, status=fleet.FAILED).stderr)
-        self.expect("key guest", "waiting backfill runs")
-        answers = [self.node.run("run", "lab/a", *since, *self.guest, status=None) for _ in range(35)]  # 37 fit into a day
-        self.assertEqual(["the job table" in answer.stderr for answer in answers[-2:]], [False, True])
+        self.assertIn("share of waiting manual and backfill", self.node.run("run", "lab/a", *since, *self.guest, status=fleet.FAILED).stderr)
         self.node.run("run", "lab/a", *since)
         fleet.wait_until(lambda: len(self.node.runs("lab/a")) > 2600, 60, "the owner's backfill is claimed")
+        self.node.add("lab/b", "--daily", "12:00", "--where", "no=node", "--", "true")  # no due time is claimed
+        with concurrent.futures.ThreadPoolExecutor(18) as pool:  # each waits 2 s for its claims
+            answers = list(pool.map(lambda _: self.node.run("run", "lab/b", *since, *self.guest, status=None), range(36)))
+        self.assertEqual(sum("the job table" in answer.stderr for answer in answers), 1)  # 37 fit into a day
 
     def test_triggers(self):
         self.start()

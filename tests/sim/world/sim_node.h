@@ -64,6 +64,7 @@ struct sim_node {
     bool has_left;          // the core emitted EFFECT_EXIT
     uint64_t left_heard_by; // bit set of the running nodes that it could reach then
     bool is_malicious;      // has sent forged messages (sim_malicious.h)
+    uint64_t busy_ms;       // what the next event reports of the last step; a scenario may set it
     uint64_t input_ms;      // time that it takes for each input; 0 unless a scenario makes the node slow
     struct sim_input input;
     uint64_t wake, wake_ms; // sequence number and true time of the current timer

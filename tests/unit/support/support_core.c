@@ -209,6 +209,7 @@ void support_core_deinit(struct support_core *core)
     timer_queue_deinit(&core->self.timers);
     zones_deinit(&core->self.zones);
     quarantine_deinit(&core->self.quarantine);
+    time_share_deinit(&core->self.time_shares);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);
@@ -395,6 +396,7 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     FORCE(job->spec.fanout_kind) = (uint8_t)made.fanout.kind;
     FORCE(job->spec.runs_anywhere) = !definition_chooses_nodes(&made);
     FORCE(job->spec.zone_tag) = jobs_zone_tag(&made);
+    FORCE(job->spec.zone_name_tag) = member_zone_tag(made.zone);
     jobs_reset_triggers(job, &made, 0);
     for (size_t i = 0; i < job->trigger_count; i++) {
         compile(&job->triggers[i], &made, i);

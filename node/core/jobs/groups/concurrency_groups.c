@@ -106,10 +106,11 @@ static void set_members(const struct groups *groups, struct permit_table *table)
     bool has_worker = false;
     for (size_t i = 0; i < view->member_count; i++)
         has_worker |= fleet_is_worker(jobs->fleet, &view->members[i]);
-    if (has_worker)
-        JOBS_FOR_EACH (i, jobs)
-            if (!jobs->items[i]->spec.runs_anywhere && is_in_group(jobs, jobs->items[i], table->group))
-                *APPEND(names, name_count, name_capacity) = jobs->items[i]->name;
+    const size_t decoded_count = jobs_decoded_count(jobs);
+    for (const struct job *job = NULL; has_worker && (job = jobs_next_in_group(jobs, table->group, job));
+         jobs_rewind_decoded(jobs, decoded_count))
+        if (!job->spec.runs_anywhere && is_in_group(jobs, job, table->group))
+            *APPEND(names, name_count, name_capacity) = job->name;
     for (size_t i = 0; i < view->member_count; i++) {
         const struct node_id *id = &view->members[i];
         bool has_row = is_self(groups, id) ||

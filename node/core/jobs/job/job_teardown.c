@@ -44,6 +44,7 @@ static void job_free(struct job *job)
 void jobs_deinit(struct jobs *jobs)
 {
     free(jobs->deferred);
+    free(jobs->grouped);
     outliers_deinit(&jobs->outliers);
     for (size_t i = 0; i < jobs->count; i++)
         job_free(jobs->items[i]);

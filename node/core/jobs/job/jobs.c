@@ -267,6 +267,60 @@ struct quarantine_scope jobs_enter(const struct jobs *jobs, const struct job *jo
                             job->name);
 }
 
+bool jobs_admit_requested(const struct jobs *jobs, const struct job *job, const struct node_id *key,
+                          uint64_t count)
+{
+    const uint64_t limit = SHARE_REQUESTED.budget.count;
+    if (job->attempts.count + count <= limit || !share_key_is_restricted(&jobs->self->authority, key))
+        return true;
+    for (size_t i = 0; i < job->attempts.count && count <= limit; i++) {
+        const struct attempts_row *run = &job->attempts.items[i];
+        const enum run_kind kind = run_kind_of_key(&run->key);
+        if ((kind != RUN_MANUAL && kind != RUN_BACKFILL) || run->skip || !attempts_open_attempt(run) ||
+            jobs_is_task(job, &run->key.target))
+            continue;
+        const struct table_run_request *request = jobs_find_request(jobs, &run->key.cause);
+        const struct node_id signer = request ? table_record_signer(request->record) : *key;
+        count += node_id_equal(&signer, key);
+    }
+    return count <= limit;
+}
+
+static uint32_t group_tag(const char *group)
+{
+    return (uint32_t)bytes_load(hash_tagged("katydid-group-1", bytes_of_text(group)).b, sizeof(uint32_t)) | 1;
+}
+
+static bool find_grouped(const struct jobs *jobs, uint64_t key, size_t *ret_at)
+{
+    return sorted_find(SORTED(jobs->grouped, jobs->grouped_count, sorted_by_uint64), &key, ret_at);
+}
+
+uint32_t jobs_set_group(struct jobs *jobs, const struct job *job, const struct definition *definition)
+{
+    char group[NAME_JOB_SIZE];
+    size_t at;
+    if (find_grouped(jobs, (uint64_t)job->spec.group_tag << 32 | job->index, &at))
+        SORTED_REMOVE(jobs->grouped, jobs->grouped_count, at);
+    if (!definition || !definition->group.limit)
+        return 0;
+    name_join_job(definition->namespace_name, definition->group.name, group);
+    const uint64_t key = (uint64_t)group_tag(group) << 32 | job->index;
+    (void)find_grouped(jobs, key, &at);
+    *SORTED_INSERT(jobs->grouped, jobs->grouped_count, jobs->grouped_capacity, at) = key;
+    return (uint32_t)(key >> 32);
+}
+
+struct job *jobs_next_in_group(const struct jobs *jobs, const char *group, const struct job *last)
+{
+    const uint64_t tag = last ? last->spec.group_tag : group_tag(group);
+    size_t at;
+    (void)find_grouped(jobs, tag << 32 | (last ? last->index + 1 : 0), &at);
+    return at < jobs->grouped_count && jobs->grouped[at] >> 32 == tag
+               ? jobs->by_index[(uint32_t)jobs->grouped[at]]
+               : NULL;
+}
+
 void jobs_clear_problem(struct job *job)
 {
     free(job->problem);

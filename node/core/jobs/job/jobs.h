@@ -153,14 +153,16 @@ struct job_spec {
     int64_t received_ms;
     // Monotonic time at which the job began waiting for its time zone to load, or 0
     uint64_t zone_requested_ms;
-    uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
-    bool ignores_drain;  // a rollout of `exec` (admission_is_exempt)
-    uint32_t user_tag;   // see features_user_tag()
-    uint8_t fanout_kind; // enum spread_kind
-    bool is_paused;      // paused by an operator
-    bool is_per_node;    // `spread: all`: every matching node schedules its own occurrences
-    bool runs_anywhere;  // no node selector, resource demand, secret or required feature
-    bool needs_clock;    // only a node with a trusted clock may own the job
+    uint32_t zone_tag; // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
+    uint32_t zone_name_tag;   // the same, also if the schedule does not need that zone
+    uint32_t group_tag;       // see jobs_set_group()
+    bool ignores_drain;       // a rollout of `exec` (admission_is_exempt)
+    uint32_t user_tag;        // see features_user_tag()
+    uint8_t fanout_kind;      // enum spread_kind
+    bool is_paused;           // paused by an operator
+    bool is_per_node;         // `spread: all`: every matching node schedules its own occurrences
+    bool runs_anywhere;       // no node selector, resource demand, secret or required feature
+    bool needs_clock;         // only a node with a trusted clock may own the job
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_releases;        // definition_has_releases()
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
@@ -341,6 +343,8 @@ struct jobs {
         excess_attempts; // approximate number of occurrences in memory beyond JOBS_SETTLED_KEEP_COUNT per job
     uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
     size_t deferred_count, deferred_capacity;
+    uint64_t *grouped; // owned, sorted; `group_tag << 32 | index` of the jobs that are in a group
+    size_t grouped_count, grouped_capacity;
     size_t low_water_reads;          // disk queries for marks in progress; takeovers wait for them
     struct disk_read low_water_read; // their callbacks
     int64_t unpinned_ms; // Unix time up to which 1.0.0 has pruned even the runs of valid events and requests
@@ -383,10 +387,21 @@ const struct job *jobs_find_present(const struct jobs *jobs, const char *name);
 const struct table_run_request *jobs_find_request(const struct jobs *jobs, const struct hash *cause);
 // Returns the job's latest run request, or NULL if the whole job has been cancelled since.
 const struct table_run_request *jobs_find_uncancelled(const struct jobs *jobs, const struct job *job);
+// Returns true unless `key` is restricted, and `count` further runs would take its open manual and backfill
+// runs of the job beyond SHARE_REQUESTED. Only the job's owner and replicas know those.
+bool jobs_admit_requested(const struct jobs *jobs, const struct job *job, const struct node_id *key,
+                          uint64_t count);
 // Returns the number of jobs whose name sorts at or before `name`
 size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 // Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.
 void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
+
+// Files the job under the concurrency group of `definition`, which may be NULL, in place of its former one.
+// Returns the job's new `group_tag`, which is 0 without a group.
+uint32_t jobs_set_group(struct jobs *jobs, const struct job *job, const struct definition *definition);
+// Returns the next job after `last`, or the first for NULL, that may be in `group` ("namespace/name"); or
+// NULL. It goes by a hash, and decodes no definition.
+struct job *jobs_next_in_group(const struct jobs *jobs, const char *group, const struct job *last);
 
 // Has the next rounds of housekeeping look at the job. Call when its state changes; schedule_job() does.
 void jobs_wake(struct jobs *jobs, struct job *job);

@@ -32,6 +32,7 @@
 struct intent { // what a run request or a resume asks of a job
     char job[NAME_JOB_SIZE];
     bool is_run, is_resume;
+    uint32_t run_count;  // that a run request asks for
     const char *feature; // without which a node of the job would misread it, or NULL
 };
 
@@ -44,6 +45,7 @@ static struct intent read_intent(const struct envelope *envelope)
     if (envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request)) {
         name_join_job(request.namespace_name, request.name, intent.job);
         intent.is_run = request.action == RUN_REQUEST_RUN;
+        intent.run_count = run_request_run_count(&request);
         intent.feature = request.tasks.kind        ? FEATURES_TASK_CHANGES
                          : request.payload_bytes   ? FEATURES_DELIVERIES
                          : request.done_nodes.size ? FEATURES_LARGE_ROLLOUTS
@@ -197,6 +199,8 @@ static const char *refuse_ineffective(const struct api *api, struct bytes record
     if (repeats &&
         !permission_may_repeat(&api->self->authority, &envelope.signer, jobs_definition(api->jobs, job)))
         return "repeating one-off work needs the permissions `define` and `trigger` for its user and nodes";
+    if (intent.is_run && !jobs_admit_requested(api->jobs, job, &envelope.signer, intent.run_count))
+        return SHARE_REQUESTED.refusal;
     for (const struct directory_node *node = NULL;
          intent.feature && (node = directory_next(&api->self->directory, node));) {
         if (!fleet_lacks_feature(api->fleet, &node->id, intent.feature) || node->is_revoked ||

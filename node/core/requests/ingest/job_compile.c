@@ -226,7 +226,7 @@ static bool needs_clock(const struct definition *definition)
     return needs;
 }
 
-// Updates the indexes of dependent jobs (causes/job_completions.h) and alert subscribers
+// Updates the indexes of dependent jobs (causes/job_completions.h), listeners, groups and alert subscribers
 // (job/job_health.h).
 static void update_dependencies(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
@@ -241,6 +241,7 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     ingest->sources->completions.is_stale |=
         has_upstream || had_upstream || job->spec.has_dependencies || job->spec.had_dependencies;
     ingest->sources->custom_events.is_index_stale |= job->spec.has_event_trigger;
+    OWN(job, spec).group_tag = jobs_set_group(ingest->jobs, job, definition);
     OWN(job, spec).had_dependencies = had_upstream;
     OWN(job, spec).has_dependencies = has_upstream;
     OWN(job, spec).is_serial_chain = definition && definition->is_serial_chain;
@@ -370,6 +371,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, spec).takes_upstream_files = definition->files.takes_upstream;
     OWN(job, spec).has_each = definition_has_each(definition);
     OWN(job, spec).zone_tag = jobs_zone_tag(definition);
+    OWN(job, spec).zone_name_tag = member_zone_tag(definition->zone);
     OWN(job, spec).max_clock_error_ms = definition->max_clock_error_ms;
     OWN(job, spec).expect_within_ms = definition->expect_within_ms;
     OWN(job, spec).has_circuit_breaker = definition->pause_after != 0;
@@ -537,10 +539,11 @@ static void recompile(struct ingest *ingest, struct job *job)
 
 static void recompile_zone(struct ingest *ingest, const char *zone)
 {
+    const uint32_t tag = member_zone_tag(zone);
     JOBS_FOR_EACH (i, ingest->jobs) {
         struct job *job = ingest->jobs->items[i];
-        const struct definition *definition = jobs_definition(ingest->jobs, job);
-        if (definition && strcmp(definition->zone, zone) == 0)
+        if (job->row && job->spec.zone_name_tag == tag &&
+            strcmp(jobs_definition(ingest->jobs, job)->zone, zone) == 0)
             recompile(ingest, job);
     }
 }

@@ -65,8 +65,9 @@ struct schedule {
     struct task_backlog tasks;
     struct backlogs backlogs;
     const struct backlog_source *const *backlog_sources; // see backlog/backlog_admission.h
-    uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window
-    size_t sent_count;      // definitions sent to the runner in that window
+    uint32_t line_heads[256]; // job indexes, by a byte of the key's id (triggers/manual_runs.c)
+    uint64_t sent_until_ms;   // monotonic end of the current one-second rate-limit window
+    size_t sent_count;        // definitions sent to the runner in that window
 };
 
 // Returns true if this node is able to run the job now, whoever owns it.

@@ -111,21 +111,6 @@ bool backfill_must_wait(const struct schedule *schedule)
     return schedule->self->effort.calendar_steps >= SELF_CALENDAR_STEPS_MAX;
 }
 
-// Counts the job's backfill attempts that wait at the request of `key`.
-static uint64_t count_waiting(const struct jobs *jobs, const struct job *job, const struct node_id *key)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < job->pending.count; i++) {
-        const struct attempts_key *due = &job->pending.items[i].key;
-        if (run_kind_of_key(due) != RUN_BACKFILL)
-            continue;
-        const struct table_run_request *row = jobs_find_request(jobs, &due->cause);
-        const struct node_id signer = row ? table_record_signer(row->record) : *key;
-        count += node_id_equal(&signer, key);
-    }
-    return count;
-}
-
 // Returns why `key` may not have these `count` due times claimed, or an empty reason. The job table has
 // charged it for those that it has declared, but the node that accepted the request may be its own. Twice as
 // many pass, since our zone rules may differ from the signer's.
@@ -134,12 +119,12 @@ static struct reason check_shares(const struct backfill *backfill, const struct 
     const struct self *self = backfill->schedule->self;
     if (!share_key_is_restricted(&self->authority, key))
         return (struct reason){0};
-    if (count > 2 * (uint64_t)run_request_due_count(backfill->request))
+    if (count > 2 * (uint64_t)run_request_run_count(backfill->request))
         return reason_make(REASON_SCHEDULE_CHANGED_BEFORE_START);
     if (!table_shares_admit_upload(&self->table.shares, &self->authority, key, 0))
         return share_explain_key(&SHARE_JOBS, &self->authority, key);
-    if (count_waiting(backfill->schedule->jobs, backfill->job, key) + count > SHARE_BACKFILLS.budget.count)
-        return share_explain_key(&SHARE_BACKFILLS, &self->authority, key);
+    if (!jobs_admit_requested(backfill->schedule->jobs, backfill->job, key, count))
+        return share_explain_key(&SHARE_REQUESTED, &self->authority, key);
     return (struct reason){0};
 }
 

@@ -143,6 +143,15 @@ static bool may_hold_up(const struct self *self, const struct job *earlier, cons
            !share_key_is_restricted(&self->authority, &earlier->spec.signer);
 }
 
+// `other` may be NULL.
+static bool goes_before(const struct schedule *schedule, const struct job *other, const struct job *job,
+                        bool counts_claimed)
+{
+    return other && other->spec.signed_since < job->spec.signed_since &&
+           is_delayed(schedule, other, counts_claimed) && is_command(other) &&
+           may_hold_up(schedule->self, other, job);
+}
+
 // Commands that waited for this node run one after the other, as they would have if it had been online. A new
 // one joins that line while there is one. A command starts out of turn rather than expire.
 static enum reason_code why_held(struct schedule *schedule, const struct job *job,
@@ -155,13 +164,18 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
         return REASON_NONE;
     const bool is_in_line =
         is_delayed(schedule, job, false) || job->backlog->lanes[0].wait == REASON_WAITS_FOR_COMMAND;
-    for (size_t i = 0; i < schedule->jobs->count; i++) {
-        const struct job *other = schedule->jobs->items[i];
-        if (is_command(other) && other->spec.signed_since < job->spec.signed_since &&
-            is_delayed(schedule, other, is_in_line) && may_hold_up(schedule->self, other, job))
-            return REASON_WAITS_FOR_COMMAND;
-    }
-    return REASON_NONE;
+    // Thousands may wait, so the first in the key's line is remembered. A wrong hint only costs a search.
+    const struct jobs *jobs = schedule->jobs;
+    uint32_t *hint = &schedule->line_heads[job->spec.signer.b[0] % COUNT_OF(schedule->line_heads)];
+    if (*hint < jobs->index_count && goes_before(schedule, jobs->by_index[*hint], job, is_in_line))
+        return REASON_WAITS_FOR_COMMAND;
+    const struct job *first = NULL;
+    for (size_t i = 0; i < jobs->count; i++)
+        if ((!first || jobs->items[i]->spec.signed_since < first->spec.signed_since) &&
+            goes_before(schedule, jobs->items[i], job, is_in_line))
+            first = jobs->items[i];
+    *hint = first ? first->index : *hint;
+    return first ? REASON_WAITS_FOR_COMMAND : REASON_NONE;
 }
 
 static void claim(struct schedule *schedule, struct job *job, const struct backlog_row *row)
@@ -176,6 +190,14 @@ static void claim(struct schedule *schedule, struct job *job, const struct backl
     if (!attempts_is_handled(&job->attempts, &row->key) &&
         cause_find_other_retry(schedule->jobs, job, &row->key)) {
         schedule_close(schedule, job, &row->key, LEDGER_SKIPPED, REASON_CONST(RETRY_DUPLICATE));
+        return;
+    }
+    // The node that accepted the request may not have known of the other runs.
+    const struct node_id signer = table_record_signer(request->record);
+    if (!attempts_is_handled(&job->attempts, &row->key) &&
+        !jobs_admit_requested(schedule->jobs, job, &signer, 1)) {
+        schedule_close(schedule, job, &row->key, LEDGER_MISSED,
+                       share_explain_key(&SHARE_REQUESTED, &schedule->self->authority, &signer).packed);
         return;
     }
     // The details go to the event log, because the request itself is deleted after a day.

@@ -235,6 +235,117 @@ static void leaving_node_refuses_records(void **state)
     buffer_deinit(&record.envelope);
 }
 
+static void restrict_bob(void)
+{
+    const struct node_id id = node_id_of(&core->keys.bob.key);
+    struct authority_log_operator *bob =
+        (void *)(uintptr_t)authority_log_find_operator(&core->self.authority, &id);
+    bob->grants[bob->grant_count - 1].scope.slots = 1;
+}
+
+// Begins a further step, `after_ms` later. The last one has taken `busy_ms`.
+static void step(uint64_t busy_ms, int64_t after_ms)
+{
+    support_core_advance(core, after_ms);
+    time_share_settle(&core->self, busy_ms);
+    support_core_run_timers(core);
+    flush_writes();
+}
+
+static void costly_records_of_a_restricted_key_wait_for_its_share(void **state)
+{
+    (void)state;
+    char reason[256];
+    struct support_record costly = definition_by(&core->keys.bob, "costly");
+    struct support_record next = definition_by(&core->keys.bob, "next");
+    struct support_record other = definition_by(&core->keys.alice, "other");
+    restrict_bob();
+    assert_added(&costly);
+    step(3000, 0); // 2 s beyond the burst
+    put(&next);
+    support_record_deinit(&next);
+    assert_true(time_share_is_used_up(&core->self, core->self.time_shares.accounts));
+    assert_added(&other);
+    step(3000, 3900); // the other key's step is not charged
+    assert_null(jobs_find(&core->jobs, "main/next"));
+    step(0, 200);
+    assert_non_null(jobs_find(&core->jobs, "main/next"));
+    assert_int_equal(outcome(reason), CONTROL_PUT_ADDED);
+}
+
+static void forged_record_costs_its_key_no_time(void **state)
+{
+    (void)state;
+    struct support_record forged = definition_by(&core->keys.bob, "forged");
+    struct support_record honest = definition_by(&core->keys.bob, "honest");
+    restrict_bob();
+    forged.envelope.data[2 + NODE_ID_SIZE] ^= 1;
+    assert_refused(&forged, "signature");
+    support_record_deinit(&forged);
+    step(3000, 0);
+    assert_added(&honest);
+}
+
+// Each event after an edit makes the index of listeners be built again.
+static void event_after_an_edit_takes_a_step_of_its_own(void **state)
+{
+    (void)state;
+    struct support_record job = definition_by(&core->keys.bob, "listener");
+    CLEANUP(buffer_deinit) struct buffer body = {0}, event = {0};
+    restrict_bob();
+    event_record_encode(&(struct event_record){.namespace_name = "main",
+                                               .name = "go",
+                                               .stamp = stamp_of_wall_ms(core->self.wall_ms),
+                                               .expires_ms = core->self.wall_ms + 60000,
+                                               .authority_number = 2},
+                        &body);
+    envelope_sign(&core->keys.bob, ENVELOPE_EVENT, buffer_view(&body), &event);
+    const struct bytes records[] = {buffer_view(&job.envelope), buffer_view(&event)};
+    api_request(&core->api, CLIENT,
+                &(struct control_request){
+                    .kind = CONTROL_PUT, .job = "", .run = "", .records = records, .record_count = 2});
+    assert_int_equal(core->self.events.count, 0);
+    step(0, 1);
+    assert_int_equal(core->self.events.count, 1);
+    assert_int_equal(core->answers.count, 0);
+    support_record_deinit(&job);
+}
+
+static void put_runs(int64_t first, size_t count)
+{
+    AUTO_FREE struct support_record *runs = base_alloc(count, sizeof *runs);
+    AUTO_FREE struct bytes *records = base_alloc(count, sizeof *records);
+    for (size_t i = 0; i < count; i++) {
+        runs[i] = support_run_request(&core->keys, &core->keys.bob, "backup", first + (int64_t)i);
+        records[i] = buffer_view(&runs[i].envelope);
+    }
+    api_request(&core->api, CLIENT,
+                &(struct control_request){
+                    .kind = CONTROL_PUT, .job = "", .run = "", .records = records, .record_count = count});
+    for (size_t i = 0; i < count; i++)
+        support_record_deinit(&runs[i]);
+    for (int i = 0; i < 20; i++)
+        step(0, 1);
+    support_core_drain(core);
+}
+
+static void restricted_key_has_a_share_of_the_waiting_runs_of_a_job(void **state)
+{
+    (void)state;
+    const struct definition definition = support_definition("backup");
+    const struct job *job = support_core_job(core, &definition);
+    restrict_bob();
+    for (int64_t first = 0; first < 2100; first += 300) // the last ones are accepted before the share is full
+        put_runs(first, 300);
+    assert_int_equal(job->pending.count, 2000);
+    assert_int_equal(job->attempts.count, 2100);
+    struct support_record run = support_run_request(&core->keys, &core->keys.bob, "backup", 3000);
+    assert_refused(&run, "waiting manual and backfill runs");
+    support_record_deinit(&run);
+    run = support_run_request(&core->keys, &core->keys.alice, "backup", 3000);
+    assert_added(&run);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +359,10 @@ int main(void)
         SUPPORT_CORE_TEST(disk_failure_ends_pending_requests),
         SUPPORT_CORE_TEST(requests_are_refused_while_loading),
         SUPPORT_CORE_TEST(leaving_node_refuses_records),
+        SUPPORT_CORE_TEST(costly_records_of_a_restricted_key_wait_for_its_share),
+        SUPPORT_CORE_TEST(forged_record_costs_its_key_no_time),
+        SUPPORT_CORE_TEST(event_after_an_edit_takes_a_step_of_its_own),
+        SUPPORT_CORE_TEST(restricted_key_has_a_share_of_the_waiting_runs_of_a_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

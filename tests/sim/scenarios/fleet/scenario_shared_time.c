@@ -1,0 +1,167 @@
+// scenario_shared_time.c - no worker takes a peer's time, and no pass over all jobs decodes them again and
+// again.
+#include "crdt/table_record.h"
+#include "node/core/fleet/transport/table_sync.h"
+#include "proto/reason/reason.h"
+#include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_protocol.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { PEER, GREEDY, MODEST, WANT_COUNT = 2000, JOB_COUNT = 400 };
+
+static const struct hash UNKNOWN = {{1}};
+
+static struct {
+    struct sim *sim;
+    size_t want_counts[MODEST + 1], decode_count;
+    uint64_t step;                     // of the peer, when it last served a request
+    size_t step_count, step_count_max; // requests that it has served in that step, and in any
+} seen;
+
+bool __real_sync_on_want(struct net *net, const struct node_id *from, struct bytes body);
+bool __wrap_sync_on_want(struct net *net, const struct node_id *from, struct bytes body);
+void __real_table_record_definition(const struct table_record *record, struct arena *arena,
+                                    struct definition *ret);
+void __wrap_table_record_definition(const struct table_record *record, struct arena *arena,
+                                    struct definition *ret);
+
+// Each of the greedy worker's requests takes the peer 10 ms.
+bool __wrap_sync_on_want(struct net *net, const struct node_id *from, struct bytes body)
+{
+    for (size_t i = GREEDY; seen.sim && i <= MODEST; i++) {
+        struct sim_node *peer = seen.sim->nodes[PEER];
+        if (!node_id_equal(from, &seen.sim->nodes[i]->identity->id))
+            continue;
+        seen.want_counts[i]++;
+        seen.step_count = peer->step_count == seen.step ? seen.step_count + 1 : 1;
+        seen.step_count_max = MAX_OF(seen.step_count_max, seen.step_count);
+        seen.step = peer->step_count;
+        peer->busy_ms += i == GREEDY ? 10 : 0;
+    }
+    return __real_sync_on_want(net, from, body);
+}
+
+void __wrap_table_record_definition(const struct table_record *record, struct arena *arena,
+                                    struct definition *ret)
+{
+    seen.decode_count++;
+    __real_table_record_definition(record, arena, ret);
+}
+
+static void want(struct sim *sim, size_t worker, size_t count)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_ids_encode(&UNKNOWN, 1, &body);
+    for (size_t i = 0; i < count; i++)
+        assert_true(
+            sim_protocol_send(sim->nodes[worker], sim->nodes[PEER], MESSAGE_WANT, buffer_view(&body)));
+}
+
+static void note_problems(const struct control_reply *reply, void *count)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
+        *(size_t *)count += reason_code(reply->is.status.problems[i]) == REASON_SHARE_USED_UP &&
+                            strstr(reply->is.status.problems[i], "n2");
+}
+
+static size_t count_problems(struct sim *sim)
+{
+    size_t count = 0;
+    scenario_request(sim->nodes[PEER],
+                     &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""}, note_problems,
+                     &count);
+    return count;
+}
+
+static void costly_requests_of_a_worker_wait_for_its_share(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, 2, "2026-09-22 10:00:00");
+    memset(&seen, 0, sizeof seen);
+    seen.sim = sim;
+    want(sim, GREEDY, WANT_COUNT);
+    sim_run(sim, SECONDS(10));
+    assert_in_range(seen.want_counts[GREEDY], 500, 650); // half of the time, and the burst
+    want(sim, MODEST, 100);
+    sim_run(sim, 200);
+    assert_int_equal(seen.want_counts[MODEST], 100);
+    assert_int_equal(count_problems(sim), 1);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(seen.want_counts[GREEDY], WANT_COUNT); // none is lost
+    assert_in_range(seen.step_count_max, 1, 16);
+    assert_int_equal(count_problems(sim), 0);
+    seen.sim = NULL;
+    scenario_end(sim);
+}
+
+// Defines the jobs, restarts the peer, and returns how often it decodes a definition for each until they have
+// run.
+static size_t count_decodings(void (*vary)(struct sim_job *job, const char *name))
+{
+    static char names[JOB_COUNT][NAME_SIZE];
+    struct sim *sim = scenario_begin_with_workers(1, 1, 1, "2026-09-22 10:00:00");
+    for (size_t i = 0; i < JOB_COUNT; i++) {
+        snprintf(names[i], NAME_SIZE, "j%zu", i);
+        struct sim_job job = {.name = names[i], .at_ms = scenario_time("2026-09-22 10:02:00"), .node = "n1"};
+        if (i % 2)
+            vary(&job, names[i]);
+        else
+            job.at_ms += (int64_t)HOURS(1); // so that it is not in the cache
+        scenario_define(sim->nodes[PEER], &job);
+    }
+    sim_node_kill(sim->nodes[PEER]);
+    seen.decode_count = 0;
+    sim_node_start(sim->nodes[PEER]);
+    scenario_until(sim, "2026-09-22 10:03:00");
+    const size_t count = seen.decode_count / JOB_COUNT;
+    assert_true(count > 0);
+    scenario_end(sim);
+    return count;
+}
+
+static void set_one_group(struct sim_job *job, const char *name)
+{
+    (void)name;
+    job->group = (struct definition_group){.name = "one", .limit = JOB_COUNT};
+}
+
+static void set_own_group(struct sim_job *job, const char *name)
+{
+    job->group.limit = 1;
+    strcpy(job->group.name, name);
+}
+
+static void set_one_zone(struct sim_job *job, const char *name)
+{
+    (void)name;
+    job->zone = "Unknown";
+}
+
+static void set_own_zone(struct sim_job *job, const char *name)
+{
+    job->zone = name;
+}
+
+static void many_groups_cost_no_more_than_one(void **state)
+{
+    (void)state;
+    assert_in_range(count_decodings(set_own_group), 0, count_decodings(set_one_group) + 10);
+}
+
+static void many_zones_cost_no_more_than_one(void **state)
+{
+    (void)state;
+    assert_in_range(count_decodings(set_own_zone), 0, count_decodings(set_one_zone) + 10);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(costly_requests_of_a_worker_wait_for_its_share),
+        cmocka_unit_test(many_groups_cost_no_more_than_one),
+        cmocka_unit_test(many_zones_cost_no_more_than_one),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
