@@ -4,20 +4,15 @@
 // (retry_cause.c), and which of its tasks are to run again (retry_tasks.c).
 #include "node/cli/commands/jobs/retry.h"
 
-#include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
-#include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_data.h"
 #include "node/cli/client/run_ref.h"
-#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
-#include "node/cli/jobfile/due_time_preview.h"
-#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
@@ -31,12 +26,9 @@
 #include "proto/record/parameters.h"
 #include "proto/record/transient_job.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { RECENT_MS = 24 * 3600 * 1000 }; // the agent can hide the runs that events have caused since
 
 void retry_reset(struct repeat *repeat)
 {
@@ -88,59 +80,6 @@ static int check_outcome(const struct repeat *repeat, bool names_node)
                          until);
 }
 
-void retry_doubt(struct repeat *repeat, const char *format, ...)
-{
-    char text[3 * NAME_JOB_SIZE];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    repeat->doubt = arena_text_format(&repeat->arena, "%s%s%s", repeat->doubt ? repeat->doubt : "",
-                                      repeat->doubt ? ", and that " : "", text);
-}
-
-bool retry_is_due_between(const struct definition *job, int64_t after_ms, int64_t until_ms)
-{
-    struct preview preview;
-    int64_t due_ms;
-    if (preview_open_definition(job, NULL, &preview, &(struct preview_error){0}))
-        return false;
-    const bool is_due = preview_next(&preview, after_ms, &due_ms) && due_ms <= until_ms;
-    preview_close(&preview);
-    return is_due;
-}
-
-static bool was_due_since(const struct definition *job, int64_t since_ms)
-{
-    return retry_is_due_between(job, since_ms, clock_wall_ms());
-}
-
-void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, uint64_t stamp,
-                           struct gate_origin *origin)
-{
-    const struct session *session = &repeat->session;
-    const struct definition *job = &session->view.signed_.definition;
-    origin->is_outdated |= stamp < seen_get(session->trust.seen, first_job);
-    origin->is_unproven |=
-        session->client.is_elsewhere || !node_id_equal(&origin->key, &session->signer.operator_->id) ||
-        clock_wall_ms() - stamp_wall_ms(stamp) > RECENT_MS || was_due_since(job, stamp_wall_ms(stamp)) ||
-        (repeat->old.stamp && repeat->old.incarnation != job->incarnation);
-}
-
-// Returns true if the agent may be passing off a run on named nodes as one that could run on any. That is so
-// if the job has no schedule for it, or if no signature shows a cause after the user's own run of that kind.
-static bool may_be_widened(const struct repeat *repeat)
-{
-    const struct definition *job = &repeat->session.view.signed_.definition;
-    const struct seen_versions *seen = repeat->session.trust.seen;
-    const uint64_t pinned = seen_get(seen, seen_key(SEEN_PINNED_RUN, job->namespace_name, job->name));
-    const uint64_t manual = seen_get(seen, seen_key(SEEN_MANUAL_RUN, job->namespace_name, job->name));
-    if (repeat->is_calendar && !due_count_calendars(job) && !due_count_kind(job, DEFINITION_EVERY))
-        return true;
-    return pinned && pinned == manual && pinned > MAX_OF(repeat->old.stamp, repeat->event_stamp) &&
-           !(repeat->is_calendar && was_due_since(job, stamp_wall_ms(pinned)));
-}
-
 // A host chooses no job for the user. A step after the named job is no choice of its own, because signed
 // results have to show that its turn has come (retry_cause.c).
 static void check_choice(struct repeat *repeat)
@@ -156,7 +95,7 @@ static int check_targets(struct repeat *repeat, const char *only)
     const struct run_request *request = &repeat->request, *old = &repeat->old;
     const bool is_listed = old->target_count || transient_has_prefix(request->name, TRANSIENT_EXEC_LISTED);
     const struct directory_node *named = NULL;
-    if (!only && !is_listed && may_be_widened(repeat))
+    if (!only && !is_listed && retry_may_be_widened(repeat))
         retry_doubt(repeat, "that run was not limited to some nodes");
     if (only) {
         RETURN_IF_ERROR(nodes_load(&repeat->session));
@@ -395,33 +334,6 @@ static void print_request(const struct repeat *repeat)
     fflush(stdout);
 }
 
-// Asks before a doubted request is signed, and shows all that print_request() leaves out too.
-static int confirm_request(struct repeat *repeat)
-{
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    const struct run_request *request = &repeat->request;
-    struct gate_origin origin = {.claim = repeat->doubt};
-    snprintf(origin.subject, sizeof origin.subject, "that run of %s", repeat->job);
-    buffer_add_format(&text, "  job       %s\n", repeat->job);
-    RETURN_IF_ERROR(nodes_load(&repeat->session));
-    for (size_t i = 0; i < request->target_count; i++) {
-        const struct directory_node *node = directory_find(&repeat->session.directory, &request->targets[i]);
-        buffer_add_format(&text, "  node      %s (%s)\n", node ? node->name : "unknown",
-                          print_hex(&request->targets[i], sizeof *request->targets).text);
-    }
-    if (!request->target_count)
-        buffer_add_format(&text, "  node      any that %s selects\n", repeat->job);
-    for (size_t i = 0; i < request->context_count; i++)
-        buffer_add_format(&text, "  variable  %s\n", request->context[i]);
-    retry_cause_describe(request, &text);
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-retry");
-    hasher_add_text(&hasher, repeat->doubt);
-    hasher_add(&hasher, text.data, text.size);
-    origin.id.hash = hasher_finish(&hasher);
-    return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
-}
-
 // Completes, checks and shows a request whose inputs and nodes are set.
 static int finish_request(struct repeat *repeat)
 {
@@ -441,7 +353,7 @@ static int finish_request(struct repeat *repeat)
     if (run_request_names_content(request))
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     if (repeat->doubt)
-        RETURN_IF_ERROR(confirm_request(repeat));
+        RETURN_IF_ERROR(retry_confirm(repeat));
     if (!session->is_printing)
         print_request(repeat);
     return COMMAND_DONE;

@@ -60,10 +60,16 @@ bool retry_is_due_between(const struct definition *job, int64_t after_ms, int64_
 // likely.
 void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, uint64_t stamp,
                            struct gate_origin *origin);
+// Returns true if the agent may be passing off a run on named nodes as one that could run on any. That is so
+// if the job has no schedule for it, or if no signature shows a cause after the user's own run of that kind.
+bool retry_may_be_widened(const struct repeat *repeat);
+// Appends a line for each argument, variable, file and list of the request, and for its data.
+void retry_describe(const struct run_request *request, struct buffer *out);
+// Shows the doubts and the whole request, and fails unless the user confirms it.
+int retry_confirm(struct repeat *repeat) WARN_UNUSED;
+
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
-// Appends a line for each argument, variable, file and list of the request, and for its data.
-void retry_cause_describe(const struct run_request *request, struct buffer *out);
 // Puts the values of the old run's chain into the request.
 int retry_parameters_copy(struct repeat *repeat) WARN_UNUSED;
 

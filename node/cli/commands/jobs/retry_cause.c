@@ -158,26 +158,6 @@ static bool reaches_all_nodes(const struct session *session, struct bytes record
                           &session->view.signed_.definition.where);
 }
 
-static void describe_content(const char *kind, struct content_ref content, struct buffer *out)
-{
-    if (content.size_bytes)
-        buffer_add_format(out, "  %-9s %s\n", kind, print_hex(&content.hash, HASH_SIZE).text);
-}
-
-void retry_cause_describe(const struct run_request *request, struct buffer *out)
-{
-    for (size_t i = 0; i < request->argument_count; i++)
-        buffer_add_format(out, "  argument  %s\n", request->arguments[i]);
-    for (size_t i = 0; i < request->variable_count; i++)
-        buffer_add_format(out, "  variable  %s\n", request->variables[i]);
-    if (request->data.size)
-        buffer_add_text(out, "  data      see `katydid why --data`\n");
-    for (struct reader files = reader_of(request->upstream_files); reader_has_more(&files);)
-        describe_content("files", content_manifest_next(&files), out);
-    describe_content("files", request->kept_files, out);
-    describe_content("list", request->list.content, out);
-}
-
 // The agent chooses the old request, whose arguments, variables and files are as powerful as a command.
 static int pass_overrides(const struct repeat *repeat, const struct trust_request *signed_)
 {
@@ -190,7 +170,7 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
         retry_doubt_overrides(repeat, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name), old->stamp,
                               &origin);
     origin.is_unproven |= run_request_names_content(old) && gate_is_adopted(&repeat->session.signer, &origin);
-    retry_cause_describe(old, &text);
+    retry_describe(old, &text);
     return gate_pass(&repeat->session.signer, &origin, buffer_view(&text));
 }
 
