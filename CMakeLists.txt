@@ -1,6 +1,11 @@
 cmake_minimum_required(VERSION 3.25...4.4)
 include(tools/cmake/compiler.cmake) # finds a compiler for C23
 project(katydid VERSION 1.2.0 LANGUAGES C)
+include(CheckCompilerFlag)
+check_compiler_flag(C -std=c23 KATYDID_HAS_C23) # CC or an existing build folder may have chosen the compiler
+if(NOT KATYDID_HAS_C23)
+    message(FATAL_ERROR "${CMAKE_C_COMPILER} is too old for C23: remove ${CMAKE_BINARY_DIR}, and unset CC or name GCC 14 or clang 19")
+endif()
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
