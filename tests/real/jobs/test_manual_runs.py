@@ -4,6 +4,12 @@ import fleet_case
 
 
 class RunRequests(fleet_case.FleetCase):
+    def test_backfill_announces_a_run_for_each_trigger_that_is_due(self):
+        one = self.fleet.first_node()
+        one.add("job", "--cron", "0 3 * * *", "--cron", "0 3,15 * * *", "--timezone", "UTC", "--", "true")
+        answer = one.run("run", "job", "--from", "2026-01-01T00:00:00Z", "--until", "2026-01-02T00:00:00Z", "--wait")
+        self.assertIn(f"requested {len(one.ended('job', 'ok'))} runs", answer.stdout)
+
     def test_manual_run_targets_the_nodes_present_when_requested(self):
         one = self.fleet.first_node()
         one.add("each", "--at", "in 5h", "--spread", "all", "--", "true")

@@ -304,10 +304,10 @@ static int request_ranges(struct session *session, struct backfill *backfill, st
             continue;
         while (i + 1 < backfill->count && backfill->dues[i + 1].is_wanted)
             i++;
-        *ret_count += i + 1 - first;
         request->from_ms = backfill->dues[first].due_ms;
         request->until_ms = backfill->dues[i].due_ms;
         request->due_count = (uint32_t)count_dues(backfill, request->from_ms, request->until_ms);
+        *ret_count += request->due_count; // triggers that are due at the same time each have a run
         const struct record_id id = run_request_sign(session, request);
         RETURN_IF_ERROR(session_put(session));
         backfill->requests[backfill->request_count++] = id;
