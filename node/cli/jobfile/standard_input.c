@@ -106,7 +106,7 @@ static int read_to_end(int silence_ms, struct buffer *out)
 // the nodes: it holds the next lines of a `while read` loop, or the script itself. Any other file is rewound.
 static int read_unrequested(struct buffer *out)
 {
-    if (lseek(STDIN_FILENO, 0, SEEK_CUR) > 0 && is_shared_with_caller()) {
+    if (lseek(STDIN_FILENO, 0, SEEK_CUR) > 0) {
         if (has_data())
             print_notice(
                 "standard input is left to the calling script; `--stdin -` sends the rest of it, and "

@@ -55,6 +55,8 @@ class StandardInput(fleet_case.FleetCase):
             self.check(f"K exec OPT {unread}", b"")
         self.check("seq 2 >list; while read n; do K exec OPT --shell \"echo $n >>out\"; done <list", b"old1\n2\n")
         self.check("seq 2 >list; while read n; do K exec OPT -- tee -a out; done <list", b"old", said="left to the calling script")
+        self.check("seq 2 >list; { read n; sh -c 'exec 3<&0 </dev/null; (exec \"$@\" <&3); :' sh K exec OPT -- tee -a out; } <list", b"old",
+                   said="left to the calling script")
         self.check("seq 2 >list; { read n; K exec OPT --stdin - -- tee out; } <list", b"2\n")
         self.check("seq 2 | while read n; do K exec OPT -- tee out; done", b"2\n", said="add -n")
         for large in ("yes", "head -c 31700 /dev/zero"):
