@@ -51,6 +51,17 @@ class History(fleet_case.FleetCase):
         fleet.wait_until(lambda: sorted(row["action"] for row in changes(one) if row["action"] in ("emit", "run")) == ["emit", "run"],
                          60, "both are listed, once")
 
+    def test_the_request_that_a_worker_logs_reaches_no_other_worker(self):
+        one = self.fleet.first_node()
+        workers = [self.fleet.join(name, one, "--worker") for name in ("w1", "w2")]
+        one.add("up", "--node", "w1", "--event", "go", "--", "true")
+        one.add("down", "--node", "w2", "--after", "up", "--", "true")
+        one.run("run", "up", "--chain", "--data", "marker-data", "--", "marker-argument")
+        self.assertIn("marker-data", one.run("why", "up", "--data").stdout)
+        workers[1].stop()
+        for path in pathlib.Path(workers[1].directory).glob("net/katydid.db*"):
+            self.assertNotIn(b"marker-", path.read_bytes())
+
     def test_conditions_and_streams_are_named(self):
         one = self.fleet.first_node()
         one.add("feed", "--node", "one", "--stream", "sleep 999", "--when", "command=test -d /", "--", "true")

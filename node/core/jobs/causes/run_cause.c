@@ -22,7 +22,6 @@
 #include "node/core/jobs/job/task_nodes.h"
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/cause_data.h"
-#include "proto/record/transient_job.h"
 
 #include "node/core/jobs/job/job_rollout.h"
 #include "node/ledger/finished_causes.h"
@@ -391,10 +390,5 @@ bool cause_outlasts_success(struct trigger_sources *sources, const struct job *j
         return true;
     if (!job || !record.size)
         return false;
-    struct envelope envelope;
-    const struct directory_node *own = directory_find(&sources->self->directory, &sources->self->id);
-    if (own && own->is_worker && !transient_is_job(job->name) && !envelope_parse(record, &envelope) &&
-        authority_log_find_operator(&sources->self->authority, &envelope.signer))
-        return true;
     return job->spec.has_dependencies || completions_has_next_step(sources, job->name);
 }

@@ -94,8 +94,7 @@ int64_t cause_last_started_ms(const struct trigger_sources *sources, const struc
 void cause_keep_runs(const struct trigger_sources *sources, struct job *job);
 
 // Returns true if a successful result must keep `record`, its event or request: `why` shows its data, or
-// `retry --again` may repeat this step of a chain. A worker also keeps an operator's record, which may have
-// reached no peer's audit log. `job` may be NULL.
+// `retry --again` may repeat this step of a chain. `job` may be NULL.
 bool cause_outlasts_success(struct trigger_sources *sources, const struct job *job, struct bytes record);
 
 // If `key` is that of a retry, returns another retry of the same task that makes it a duplicate: one that is

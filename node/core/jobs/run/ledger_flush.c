@@ -28,6 +28,7 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/signed_envelope.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -199,8 +200,15 @@ static bool reports_loss(const struct runs *runs, const char *name)
     return job && job->row && jobs_definition(runs->jobs, job)->on_lost == DEFINITION_ON_LOST_REPORT;
 }
 
-// A worker gets the outcomes of the jobs that its own depend on, but must not learn their events. It never
-// gets their claims.
+// Returns true if the event or request of a run that involves `node` belongs in its claim, not its outcome. A
+// worker gets the outcomes of the jobs that its own depend on, but must not learn their events, and never
+// gets their claims. A worker also cannot tell which jobs depend on its own.
+static bool hides_cause(struct runs *runs, const char *job, const struct node_id *node)
+{
+    return (fleet_is_worker(runs->jobs->fleet, node) && !transient_is_job(job)) ||
+           completions_may_reach_worker(runs->sources, job);
+}
+
 static void move_causes_to_claims(struct runs *runs, struct ledger_writer *writer)
 {
     for (size_t i = 0; i < writer->claim_count; i++) {
@@ -208,17 +216,17 @@ static void move_causes_to_claims(struct runs *runs, struct ledger_writer *write
         const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
         const bool has_copy = run_kind_of_key(&key) != RUN_CALENDAR &&
                               run_target_of(&key.target) != RUN_NUMBERED &&
-                              (completions_may_reach_worker(runs->sources, claim->occurrence.job) ||
+                              (hides_cause(runs, claim->occurrence.job, &claim->executor) ||
                                reports_loss(runs, claim->occurrence.job));
         claim->cause_record = has_copy ? cause_find_record(runs->sources, &key) : (struct bytes){0};
     }
     for (size_t i = 0; i < writer->result_count; i++)
         if (writer->results[i].cause_record.size &&
-            completions_may_reach_worker(runs->sources, writer->results[i].occurrence.job))
+            hides_cause(runs, writer->results[i].occurrence.job, &runs->self->id))
             writer->results[i].cause_record.size = 0;
     for (size_t i = 0; i < writer->skip_count; i++)
         if (writer->skips[i].cause_record.size &&
-            completions_may_reach_worker(runs->sources, writer->skips[i].occurrence.job))
+            hides_cause(runs, writer->skips[i].occurrence.job, &runs->self->id))
             writer->skips[i].cause_record.size = 0;
 }
 
