@@ -30,6 +30,24 @@ static void add_input(struct inputs *inputs, const struct upstream_result *resul
         inputs->obstacle = *result;
 }
 
+// Returns true if a run of the step has this lineage. That proves what has started the run, also when an edit
+// has made the trigger newer than its inputs.
+static bool has_lineage(const struct chain_step *step, uint64_t lineage)
+{
+    for (const struct chain_run *run = step->runs; run < step->runs + step->run_count; run++)
+        if (run->row->root.lineage == lineage && run->result.end == UPSTREAM_RAN)
+            return true;
+    return false;
+}
+
+static bool has_started(const struct chain_step *from, const struct chain_step *step,
+                        const struct upstream_trigger *of)
+{
+    const struct history_item *row = from->run_count ? from->runs->row : NULL;
+    return row && upstream_fires(of, &from->runs->result) &&
+           has_lineage(step, ledger_lineage_after(row->job, row->root.lineage, &row->key.cause));
+}
+
 // Adds one upstream step. Returns how many of its runs fire the trigger.
 static size_t add_edge(struct inputs *inputs, const struct chain_tally *tally, const struct chain_step *step,
                        const struct upstream_trigger *of, struct chain_edge *edge)
@@ -38,7 +56,8 @@ static size_t add_edge(struct inputs *inputs, const struct chain_tally *tally, c
     struct upstream_result last = from->run_count ? from->runs[0].result : from->input;
     size_t count = 0;
     edge->is_used = from->state != STEP_OUTSIDE && !from->lacks_summary &&
-                    (from->state != STEP_ENDED || of->trigger->all || last.ended_ms > of->since_ms);
+                    (from->state != STEP_ENDED || of->trigger->all || last.ended_ms > of->since_ms ||
+                     has_started(from, step, of));
     if (!edge->is_used)
         return 0;
     inputs->used_count++;
@@ -81,8 +100,10 @@ static void add_trigger(struct inputs *all, const struct chain_tally *tally, str
     const size_t used_count = with.used_count - all->used_count;
     if (of->trigger->all && used_count && outside)
         step->reason = reason_make(REASON_STEP_WAITS, outside->name);
-    if (!used_count || (of->trigger->all && (used_count < of->trigger->job_count ||
-                                             (!with.open && with.ended_ms <= of->since_ms))))
+    const bool has_joined = fired_count == of->trigger->job_count && with.fired.job &&
+                            has_lineage(step, ledger_lineage_after(step->name, 0, &with.fired.root.cause));
+    const bool is_newer = !with.open && with.ended_ms <= of->since_ms && !has_joined;
+    if (!used_count || (of->trigger->all && (used_count < of->trigger->job_count || is_newer)))
         return;
     with.run_count += of->trigger->all ? fired_count == of->trigger->job_count : run_count;
     if (!all->used_count || with.run_count > all->run_count)
