@@ -147,6 +147,7 @@
     ROW(REQUEST_WITH_DUE_TIME, OTHER, "a manual run cannot have a due time") \
     ROW(REQUEST_IS_BACKFILL, OTHER, "the run request is for past due times") \
     ROW(REQUEST_OTHER_USER, OTHER, "the run request is for user {wanted}, but the job runs as {user}") \
+    ROW(REQUEST_OTHER_VERSION, OTHER, "the run request is for a version of the job with other triggers, inputs or node; request it again") \
     ROW(REQUEST_TOO_LARGE, OTHER, "the command is too large with the requested arguments and variables") \
     /* Denials: trigger events */ \
     ROW(OTHER_BOOT, OTHER, "the run was requested for a different node or boot") \

@@ -259,6 +259,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_INSTANT(12, struct run_request, from_ms),
     CODEC_INSTANT(13, struct run_request, until_ms),
     CODEC_NUMBER(18, struct run_request, due_count, 0, BACKFILL_COUNT_MAX),
+    CODEC_ID_OR_ZERO(19, struct run_request, interface),
     CODEC_WORD(14, struct run_request, user),
     CODEC_INSTANT(210, struct run_request, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct run_request, root.cause),

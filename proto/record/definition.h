@@ -467,5 +467,8 @@ struct hash definition_content(const struct definition *definition);
 // When this hash changes, the job's schedule_version increases. Jitter is excluded, because it delays starts
 // without changing due times.
 struct hash definition_schedule(const struct definition *definition);
+// Returns a hash of the settings that determine what a run is given: triggers without due times, inputs,
+// upstream files and the pinned node. Run requests hold it, so its value must not change between releases.
+struct hash definition_interface(const struct definition *definition);
 
 #endif

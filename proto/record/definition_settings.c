@@ -226,3 +226,80 @@ uint32_t definition_item_count_max(const struct definition *definition)
 {
     return definition->each.count_max ? definition->each.count_max : LIMIT_ITEM_COUNT_MAX;
 }
+
+static struct hash definition_hash(const char *tag, const struct definition *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    definition_encode(definition, &body);
+    return hash_tagged(tag, buffer_view(&body));
+}
+
+void definition_set_version(struct definition *definition, const struct definition *of)
+{
+    definition->incarnation = of->incarnation;
+    definition->version = of->version;
+    definition->stamp = of->stamp;
+    definition->edited_from = of->edited_from;
+    definition->nodes_since = of->nodes_since;
+    definition->selections = of->selections;
+    definition->selection_count = of->selection_count;
+    definition->settles = of->settles;
+    definition->settle_count = of->settle_count;
+    definition->replaced = of->replaced;
+    definition->replaced_count = of->replaced_count;
+    definition->schedule_version = of->schedule_version;
+    definition->since = of->since;
+    definition->trigger_ids = of->trigger_ids;
+    definition->trigger_id_count = of->trigger_id_count;
+    definition->relaxed_since = of->relaxed_since;
+    definition->retry_since = of->retry_since;
+    definition->release = of->release;
+    definition->fallback = of->fallback;
+    definition->source = of->source;
+    definition->files.changes = of->files.changes;
+    definition->authority_number = of->authority_number;
+}
+
+struct hash definition_content(const struct definition *definition)
+{
+    struct definition content = *definition;
+    definition_set_version(&content, &(struct definition){0});
+    return definition_hash("katydid-content-1", &content);
+}
+
+struct hash definition_schedule(const struct definition *definition)
+{
+    struct definition schedule = {
+        .triggers = definition->triggers,
+        .trigger_count = definition->trigger_count,
+        .webhook.gateways = definition->webhook.gateways,
+        .zone = definition->zone,
+        .gap = definition->gap,
+        .overlap = definition->overlap,
+        .not_before_ms = definition->not_before_ms,
+        .not_after_ms = definition->not_after_ms,
+        .due_count = definition->due_count,
+        .blackouts = definition->blackouts,
+        .blackout_count = definition->blackout_count,
+        .spread = definition->spread,
+        .fanout = {.kind = definition->fanout.kind, .count = definition->fanout.count},
+    };
+    return definition_hash("katydid-schedule-1", &schedule);
+}
+
+struct hash definition_interface(const struct definition *definition)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
+    struct definition interface = {.triggers = triggers,
+                                   .inputs = definition->inputs,
+                                   .input_count = definition->input_count,
+                                   .each = definition->each,
+                                   .files.takes_upstream = definition->files.takes_upstream};
+    memcpy(interface.node, definition->node, sizeof interface.node);
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const enum definition_trigger_kind kind = definition->triggers[i].kind;
+        if (kind != DEFINITION_CRON && kind != DEFINITION_EVERY && kind != DEFINITION_AT)
+            triggers[interface.trigger_count++] = definition->triggers[i];
+    }
+    return definition_hash("katydid-interface-1", &interface);
+}

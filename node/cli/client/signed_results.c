@@ -22,9 +22,11 @@ static bool has_say(const struct load *load, const struct event_row *row)
     const struct trust_definition *job = &load->job->signed_;
     const struct directory_node *node = directory_find(&session->directory, &row->signer);
     const struct signer_statement statement = signer_statement_of(row);
-    return load->job->row && !gate_origin_of_job(&session->trust, job).is_outdated && node &&
-           directory_node_is_trusted_at(node, row->is.result.ended_ms) && !node->has_lost_name &&
-           !nodes_is_outdated(session, node) &&
+    if (!load->job->row)
+        return false;
+    const struct gate_origin version = gate_origin_of_job(&session->trust, job);
+    return !gate_has_doubt(&version) && node && directory_node_is_trusted_at(node, row->is.result.ended_ms) &&
+           !node->has_lost_name && !nodes_is_outdated(session, node) &&
            signer_counts(signer_judge(&statement, node, &job->definition, INT64_MAX));
 }
 
@@ -68,8 +70,9 @@ static void add_record(void *context, struct bytes record, const struct row_list
         nodes_verify(&session->directory, &session->trust.log.fleet, copy, &envelope, &(struct record_id){0});
     for (struct position at = {0}; next_run(load, &kept, &at, &row);) {
         row.signer = envelope.signer;
-        *APPEND(results->items, results->count, results->capacity) =
-            (struct signed_result){row.is.result, is_verified && has_say(load, &row)};
+        *APPEND(results->items, results->count, results->capacity) = (struct signed_result){
+            row.is.result, is_verified ? directory_find(&session->directory, &row.signer)->name : NULL,
+            is_verified && has_say(load, &row)};
     }
 }
 

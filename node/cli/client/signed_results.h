@@ -11,7 +11,8 @@
 
 struct signed_result {
     struct ledger_result result; // of a single run
-    bool is_proven; // its signature is valid, and the job's present version gives that node a say
+    const char *node; // the name of the node whose signature is valid, or NULL; borrowed from the session
+    bool is_proven;   // its signature is valid, and the job's present version gives that node a say
 };
 
 struct signed_results {          // starts zeroed

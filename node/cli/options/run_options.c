@@ -147,6 +147,8 @@ static int read_target(const char *text, struct session *session, struct run_opt
         storage->target = node->id;
         request->targets = &storage->target;
         request->target_count = 1;
+    } else {
+        request->interface = definition_interface(&session->view.signed_.definition);
     }
     return COMMAND_DONE;
 }

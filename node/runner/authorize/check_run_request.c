@@ -95,6 +95,12 @@ int check_task_arguments(struct check *check)
                : check_deny(check, REASON_REQUEST_TOO_LARGE);
 }
 
+static bool has_interface(const struct definition *definition, const struct hash *interface)
+{
+    const struct hash own = definition_interface(definition);
+    return hash_equal(&own, interface);
+}
+
 int check_run_request(struct check *check)
 {
     if (!check_is_manual(check) && !check_is_backfill(check))
@@ -113,5 +119,10 @@ int check_run_request(struct check *check)
     permission.labels = &check->self->labels;
     permission.needs_unrestricted = check->definition.is_upgrade;
     int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &permission);
-    return outcome || !run_request_changes_command(request) ? outcome : change_command(check, request);
+    if (outcome)
+        return outcome;
+    if (!hash_is_zero(&request->interface) && !has_interface(&check->definition, &request->interface) &&
+        !(check->current_entry && has_interface(&check->current, &request->interface)))
+        return check_deny(check, REASON_REQUEST_OTHER_VERSION);
+    return run_request_changes_command(request) ? change_command(check, request) : 0;
 }

@@ -10,6 +10,7 @@ import socket
 import subprocess
 import urllib.request
 
+import control
 import fleet
 import fleet_case
 import needs
@@ -161,6 +162,20 @@ class Laptop(fleet_case.FleetCase):
         self.assertIn("retrying second", self.shell("katydid retry first"))
         self.serve(self.nas, '"$K" "$@" | { read -r line; read -r line; echo "${line% *} daemon"; exec cat; }')
         self.assertRegex(self.shell("katydid add job -- true", fleet.USAGE), "(?s)another account than before.*needs a user")
+
+    def test_the_host_starts_no_step_after_an_unsigned_outcome(self):
+        self.nas.add("first", "--", "true")
+        self.nas.add("second", "--after", "first", "--", "true")
+        self.nas.add("handler", "--after", "second", "--outcome", "any", "--", "false")
+        self.nas.run("run", "first", "--chain", status=fleet.FAILED)
+
+        def fail(request, reply):  # field 9 of a run is its status: 9 is ok, and 1 is not
+            is_second = request[1] == control.RUNS and b"\x0a\x0bmain/second" in reply
+            return reply.replace(control.field(9, 9), control.field(9, 1)) if is_second else reply
+
+        with control.proxy(self.nas, lambda _: None, fail):
+            self.assertRegex(self.shell("katydid retry first", fleet.FAILED), "(?s)second has ended as.*--accept")
+        self.assertIn("retrying handler", self.shell("katydid retry first"))
 
     def test_following_and_interrupting(self):
         self.shell(f"katydid add job --daily 03:00 AS --shell 'echo one; until [ -e {self.home}/go ]; do sleep 0.1; done; echo two'; "

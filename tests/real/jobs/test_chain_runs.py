@@ -65,6 +65,39 @@ class ChainRuns(fleet_case.FleetCase):
         self.assertEqual(*self.log("sweep")[2:])
         self.assertEqual(self.chains("first", "--failed"), [])
 
+    def test_steps_with_another_number_of_shards_stay_in_their_chain_run(self):
+        self.define(**DIAMOND)
+        for job in "right", "merge":
+            self.toggle(f"{job}.bad")
+            self.node.run("run", "first", "--chain", status=fleet.FAILED)
+            self.toggle(f"{job}.bad")
+            self.node.run("set", job, "--shards", "3")
+            chain = self.chains()[0]["run"][:8]
+            self.assertIn(f"chain run {chain} of first", self.node.run("why", job).stdout)
+            self.node.run("retry", chain, "--chain")
+            self.assertEqual(self.chains("first", "--failed"), [])
+
+    def test_retry_with_fewer_shards_passes_on_no_old_files(self):
+        self.node.add("split", "--shards", "3", "--attach", __file__, "--collect", "part", "--shell", "echo >part; [ $KATYDID_SHARD$KATYDID_SHARDS != 13 ]")
+        self.node.add("sum", "--after", "split", "--upstream-files", "--shell", "cat $KATYDID_UPSTREAM_FILES/split/*/part | wc -l")
+        self.node.run("run", "split", "--chain", status=fleet.FAILED)
+        self.node.run("set", "split", "--shards", "2")
+        self.node.run("retry", "split", "--chain")
+        self.assertEqual(self.node.run("logs", "sum").stdout, "2\n")
+
+    def test_retry_that_cannot_work_is_refused_with_what_does(self):
+        worker = self.fleet.join("w", self.node, "--worker", "--label", "site=a")
+        self.node.run("label", "one", "site=a")
+        self.define(first="where: {site: a}, node: one", each="after: {job: first}, spread: all, workers: true, where: {site: a}")
+        self.toggle("each.w")
+        self.node.run("run", "first", "--chain", status=fleet.FAILED)
+        self.assertIn("retry it on a peer", worker.run("retry", "each", status=fleet.FAILED).stderr)
+        key = "--operator", self.node.operator("lab", "--namespace", "main", "--label", "site=b")
+        self.assertIn("none of the nodes of each", self.node.run(*key, "retry", "each", status=fleet.FAILED).stderr)
+        self.node.run("label", "w", "site=c")
+        self.assertIn("`katydid retry first --again`", self.node.run("retry", "each", status=fleet.FAILED).stderr)
+        self.node.run("retry", "first", "--again", "--chain")
+
     def test_again_repeats_all_tasks_and_survives_a_failure(self):
         self.define(**DIAMOND)
         chain = self.node.ask("run", "first", "--chain", "--env", "X=7")["chain_run"]

@@ -12,9 +12,10 @@ import needs
 import test_history_forgery as forgery
 
 MEMBERS_REQUEST = b"\x08\x02"  # the first field of a request is its kind
+JOB_REQUEST, JOB_REPLY = 6, 12
 PARAMETERS, ENVELOPE_HEAD_SIZE = 1270, 86
 STATUS, OK, TASK_INDEX = 9, 9, 802  # a field of a run, one of its values, and another field
-LAST_TASK, DUE, ROOT_TIME, CAUSE_FIELDS = 628, 3, 210, (19, 20, 211, 1203)  # proto/local/control_fields.h
+LAST_TASK, DUE, ROOT_TIME, ROOT_CAUSE, CAUSE_FIELDS = 628, 3, 210, 211, (19, 20, 211, 1203)  # proto/local/control_fields.h
 
 
 def relay(source, target, old=b"", new=b""):
@@ -205,6 +206,37 @@ class Retry(fleet_case.FleetCase):
             with self.altering(disguise):
                 self.assertRegex(self.node.run("retry", name, status=fleet.FAILED).stderr, "(?s)node +any.*--accept")
             self.node.run("retry", name)
+
+    def test_run_is_not_credited_to_another_chain_run(self):
+        node = self.node
+        node.add("job", "--event", "go", "--", "false")
+        for count, command in enumerate((("emit", "go"), ("run", "job")), 1):
+            node.run(*command)
+            fleet.wait_until(lambda: len(node.ended("job", "failed")) == count, 30, "the job has failed")
+            for change in {ROOT_TIME: 10**12}, {ROOT_CAUSE: b"x" * 32}:
+                self.assert_asks("job", lambda row: {**row, **change}, "that run belongs to another chain run")
+
+    def test_request_for_a_version_that_no_node_has_is_denied(self):
+        node = self.node
+        node.add("up", "--shell", "printf 'good=1\\nevil=2\\n' >$KATYDID_OUTPUT")
+        node.add("down", "--after", "up", "--input", "VALUE=up.good", "--", "false")
+        node.add("other", "--", "true")
+        node.run("run", "up", "--chain", status=fleet.FAILED)
+        for job, edit, command in (("down", ("--input", "VALUE=up.evil"), ("retry", "down")),
+                                   ("other", ("--node", "one"), ("run", "other", "--on", "one"))):
+            withheld = []
+            with control.proxy(node, lambda request: request[1] == control.PUT_RECORDS and (withheld.append(request[4]) or [b""])):
+                node.run("set", job, *edit, status=None)
+
+            def show(request, reply):
+                row = control.fields(control.fields(reply).get(JOB_REPLY, b"")) if request[1] == JOB_REQUEST else {}
+                if row.get(1) != f"main/{job}".encode():
+                    return reply
+                return forgery.encode({**control.fields(reply), JOB_REPLY: forgery.encode({**row, 5: withheld[0]})})
+
+            with control.proxy(node, lambda _: None, show):
+                node.run(*command)
+            fleet.wait_until(lambda: "request_other_version" in node.run("--json", "runs", job).stdout, 30, f"{job} is denied")
 
     def test_invented_input_is_not_signed(self):
         node = self.node

@@ -123,9 +123,48 @@ static int check_selected(struct repeat *repeat)
             return COMMAND_DONE;
     }
     return node ? print_failure("%s no longer selects %s, so that task cannot be repeated; select the node "
-                                "again, or start a new run with `katydid run %s`",
-                                repeat->job, node->name, repeat->job)
+                                "again, or %s",
+                                repeat->job, node->name, retry_advise_new_run(repeat).text)
                 : COMMAND_DONE;
+}
+
+struct print_text retry_advise_new_run(const struct repeat *repeat)
+{
+    const struct definition_trigger *trigger =
+        trigger_by_number(&repeat->session.view.signed_.definition, repeat->run->trigger);
+    return trigger->kind == DEFINITION_AFTER
+               ? print_format("repeat the step before it with `katydid retry %s --again`",
+                              name_short_job(trigger->jobs[0]))
+               : print_format("start a new run with `katydid run %s`", repeat->job);
+}
+
+// Fails if the signer's key reaches none of the job's nodes. A denied round would repeat the clean-up.
+static int check_scope(struct repeat *repeat)
+{
+    struct session *session = &repeat->session;
+    const struct definition *definition = &session->view.signed_.definition;
+    const struct scope *scope = permission_find_scope(&session->trust.log, &session->signer.operator_->id);
+    if (scope_has_node(scope, &definition->where))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(nodes_load(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        if (!node->is_revoked && directory_node_is_selected(node, definition) &&
+            scope_has_node(scope, &node->labels))
+            return COMMAND_DONE;
+    return print_failure("operator %s may use none of the nodes of %s; retry it with a key for their labels",
+                         session->signer.operator_->name, repeat->job);
+}
+
+// Fails on a worker if the retry needs records of other nodes: it would repeat their tasks, or lack its
+// inputs.
+static int check_worker(const struct repeat *repeat)
+{
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    if (!repeat->session.client.is_own_only ||
+        (!definition->fanout.kind && !retry_follows_upstream(repeat->run)))
+        return COMMAND_DONE;
+    return print_failure(
+        "a worker does not know the other tasks or steps of that run of %s; retry it on a peer", repeat->job);
 }
 
 // Loads the named run, or else the job's last one, on `node` unless that is NULL.
@@ -398,14 +437,17 @@ int retry_request(const struct command_line *line, struct repeat *repeat, const 
     struct session *session = &repeat->session;
     struct run_request *request = &repeat->request;
     job_view_close(&session->view);
+    RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat->run->job, &session->view));
+    RETURN_IF_ERROR(check_worker(repeat));
     RETURN_IF_ERROR(check_outcome(repeat, only != NULL));
     RETURN_IF_ERROR(retry_chain_check_current(repeat));
-    RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat->run->job, &session->view));
     const struct definition *definition = &session->view.signed_.definition;
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
+    RETURN_IF_ERROR(check_scope(repeat));
     RETURN_IF_ERROR(repeat->is_again ? voter_advice_check_repeat(&session->client, definition)
                                      : voter_advice_check_retry(&session->client, definition, repeat->run));
     RETURN_IF_ERROR(run_request_prepare(line, session, request));
+    request->interface = definition_interface(definition);
     request->root = repeat->run->root;
     request->root.pass.is_repeat = repeat->is_again || repeat->run->is_repeat;
     const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;

@@ -5,6 +5,7 @@
 #include "node/cli/client/chain_view.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/session.h"
+#include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 
 enum retry_choice {        // how the job of a run came to be retried
@@ -48,6 +49,8 @@ void retry_reset(struct repeat *repeat); // for another run
 void retry_deinit(struct repeat *repeat);
 // Requests the retry of `run`, whose job becomes the session's. `only` is the node of --on, or NULL.
 int retry_request(const struct command_line *line, struct repeat *repeat, const char *only) WARN_UNUSED;
+// Returns what to do about a run that no round can repair, like "start a new run with `katydid run job`".
+struct print_text retry_advise_new_run(const struct repeat *repeat);
 
 // Notes that the request holds something that only the agent says, like "build has succeeded". The request is
 // then shown as a whole, and signed only if the user confirms it.
@@ -68,6 +71,7 @@ void retry_describe(const struct run_request *request, struct buffer *out);
 // Shows the doubts and the whole request, and fails unless the user confirms it.
 int retry_confirm(struct repeat *repeat) WARN_UNUSED;
 
+bool retry_follows_upstream(const struct control_run *run); // by its root, whatever the job is now
 // Puts what the old run was given into the request, or sets `has_node_inputs` if that depends on `node`.
 int retry_cause_copy(struct repeat *repeat) WARN_UNUSED;
 // Puts the values of the old run's chain into the request.

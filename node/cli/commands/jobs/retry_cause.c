@@ -45,6 +45,15 @@ static void add_due(struct repeat *repeat, int64_t due_ms)
         retry_doubt(repeat, "that run was due at a time which is yet to come");
 }
 
+// Doubts the root that the agent reports, unless it is the one that the run's cause has begun. Joins pair
+// results by their root, so a false one would credit this run's success to another chain run.
+static void check_root(struct repeat *repeat, int64_t time_ms, const struct hash *cause)
+{
+    const struct ledger_root *root = &repeat->run->root;
+    if (!ledger_root_is_zero(root) && (root->time_ms != time_ms || !hash_equal(&root->cause, cause)))
+        retry_doubt(repeat, "that run belongs to another chain run than its trigger began");
+}
+
 // Returns true if the event may start the job. Any node can sign an event, and the agent chooses which one we
 // see, so without this check the operator's signature would pass on data that the runner refuses.
 static bool accepts_event(const struct session *session, const struct event_record *event,
@@ -113,6 +122,7 @@ static int copy_event(struct repeat *repeat, struct bytes record)
     repeat->event_stamp = event.stamp;
     repeat->cause_parameters = event.parameters;
     repeat->cause_signer = envelope.signer;
+    check_root(repeat, stamp_wall_ms(event.stamp), &id.hash);
     add_due(repeat, stamp_wall_ms(event.stamp));
     add_context(repeat, "KATYDID_EVENT", name);
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
@@ -139,6 +149,8 @@ static int copy_member(struct repeat *repeat, const struct frame_member *change)
         if (trigger->kind != DEFINITION_MEMBER || !(trigger->changes & change->change) ||
             !directory_node_fires(node, definition, trigger))
             continue;
+        check_root(repeat, 0, &repeat->run->cause);
+        repeat->has_unproven_due = true;
         add_due(repeat, repeat->run->due_ms);
         add_context(repeat, "KATYDID_MEMBER", node->name);
         add_context(repeat, "KATYDID_MEMBER_CHANGE", kind);
@@ -181,6 +193,21 @@ static bool names_cause(const struct run_request *retry)
         if (!text_starts_with(retry->context[i], "KATYDID_DUE="))
             return true;
     return false;
+}
+
+// Returns the time of the root that a verified request has begun or continued.
+static int64_t check_request_root(struct repeat *repeat, const struct trust_request *signed_)
+{
+    const struct run_request *old = &signed_->request;
+    struct ledger_root root = {MAX_OF(stamp_wall_ms(old->stamp), old->not_before_ms),
+                               .cause = signed_->id.hash};
+    if (old->from_ms)
+        root =
+            (struct ledger_root){.time_ms = MIN_OF(MAX_OF(repeat->run->due_ms, old->from_ms), old->until_ms)};
+    else if (run_request_is_retry(old))
+        root = old->root;
+    check_root(repeat, root.time_ms, &root.cause);
+    return root.time_ms;
 }
 
 static int copy_request(struct repeat *repeat, struct bytes record)
@@ -231,8 +258,9 @@ static int copy_request(struct repeat *repeat, struct bytes record)
         *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = old.done[i];
     for (; request->context_count < old.context_count; request->context_count++)
         repeat->context[request->context_count] = old.context[request->context_count];
+    const int64_t root_ms = check_request_root(repeat, &signed_);
     if (!request->context_count)
-        add_due(repeat, repeat->run->root.time_ms);
+        add_due(repeat, root_ms);
     return COMMAND_DONE;
 }
 
@@ -292,24 +320,30 @@ static int copy_result(struct repeat *repeat, struct upstream_run *upstream, con
     const struct definition *definition = &repeat->session.view.signed_.definition;
     const bool has_values = takes_values(definition, upstream->job);
     const bool has_files = definition->files.takes_upstream && upstream->files.size_bytes;
-    // Any peer may say that a run did not happen, and so start a job that needs no success.
-    const bool needs_result = upstream->status == LEDGER_OK || has_files;
+    // Any peer may say that a run did not happen, and so start a job that needs no success. A host that picks
+    // the step is no peer of that job.
+    const bool needs_result = upstream->status == LEDGER_OK || has_files ||
+                              (repeat->session.client.is_elsewhere && repeat->choice != RETRY_NAMED);
     if (!needs_result && !has_values)
         return COMMAND_DONE;
     const struct result_query query = {upstream->job, MAX_OF(upstream->listed_ms, upstream->due_ms),
                                        .cause = &upstream->cause};
     RETURN_IF_ERROR(signed_results_load(&repeat->session, &query, key, &repeat->arena, &results));
-    const struct signed_result *found =
-        find_result(repeat, &results,
-                    (struct signed_results_filter){.status = upstream->status,
-                                                   .files = has_files ? &upstream->files : NULL,
-                                                   .run = has_values ? &upstream->run : NULL});
+    const struct signed_result *found = find_result(
+        repeat, &results,
+        (struct signed_results_filter){.status = upstream->status,
+                                       .files = definition->files.takes_upstream ? &upstream->files : NULL,
+                                       .run = has_values ? &upstream->run : NULL});
     if (found ? !found->is_proven : needs_result)
         retry_doubt(repeat, "%s has ended as `%s`%s", name_short_job(upstream->job),
                     ledger_status_text(upstream->status),
                     has_files || has_values ? ", with these files or values" : "");
     if (!found)
         return COMMAND_DONE;
+    if (!found->is_proven && found->node)
+        print_notice(
+            "the result of %s is from %s, which that job no longer selects or the fleet no longer trusts",
+            name_short_job(upstream->job), found->node);
     upstream->ended_ms = found->result.ended_ms;
     return copy_values(repeat, &found->result);
 }
@@ -395,6 +429,7 @@ static int ask_for_files(struct repeat *repeat)
         return print_failure("that run of %s never started, so its files get a new run by themselves; "
                              "`katydid runs %s` shows it",
                              repeat->job, repeat->job);
+    check_root(repeat, 0, &repeat->run->cause);
     repeat->context[repeat->request.context_count++] = RUN_REQUEST_FILES;
     return COMMAND_DONE;
 }
@@ -432,13 +467,22 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
                              : "");
 }
 
+bool retry_follows_upstream(const struct control_run *run)
+{
+    return run->trigger != OCCURRENCE_RUN_REQUEST && !run->has_due_time &&
+           !ledger_root_begins_with(&run->root, 0, &run->cause);
+}
+
 int retry_cause_copy(struct repeat *repeat)
 {
     const struct control_run *run = repeat->run;
     const struct definition *definition = &repeat->session.view.signed_.definition;
-    const struct definition_trigger *trigger = run->trigger_text[0] && run->trigger < LIMIT_TRIGGER_COUNT_MAX
-                                                   ? trigger_by_number(definition, run->trigger)
-                                                   : NULL;
+    const struct definition_trigger *trigger = trigger_by_number(definition, run->trigger);
+    // Another division into tasks makes a trigger new. The root still shows that upstream runs were the
+    // cause.
+    if (!(run->trigger_text[0] && trigger->kind) &&
+        !(retry_follows_upstream(run) && trigger->kind == DEFINITION_AFTER))
+        trigger = NULL;
     repeat->request.context = repeat->context =
         arena_alloc(&repeat->arena, RUN_REQUEST_CONTEXT_COUNT_MAX, sizeof(char *));
     repeat->request.variables = repeat->variables =
@@ -448,10 +492,10 @@ int retry_cause_copy(struct repeat *repeat)
         return copy_upstream(repeat);
     if (trigger && trigger->kind == DEFINITION_FILE)
         return ask_for_files(repeat);
-    if (trigger && trigger->kind == DEFINITION_ENSURE)
-        return COMMAND_DONE;
-    if (trigger && trigger->kind == DEFINITION_BOOT) {
-        repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
+    if (trigger && (trigger->kind == DEFINITION_ENSURE || trigger->kind == DEFINITION_BOOT)) {
+        check_root(repeat, 0, &run->cause);
+        if (trigger->kind == DEFINITION_BOOT)
+            repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
         return COMMAND_DONE;
     }
     const bool is_due_time = run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&

@@ -97,10 +97,8 @@ int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
                              "or its drain ends; wait for it, or use `katydid cancel %s`",
                              repeat->job, waiting, repeat->job);
     if (departed && !repeat->target_count)
-        return print_failure(
-            "%s is no longer in the fleet, so its task of %s cannot be repeated; start a new "
-            "run with `katydid run %s`",
-            departed, repeat->job, repeat->job);
+        return print_failure("%s is no longer in the fleet, so its task of %s cannot be repeated; %s",
+                             departed, repeat->job, retry_advise_new_run(repeat).text);
     if (only && !repeat->target_count)
         return print_failure(
             "that run of %s has no unsuccessful task on %s; `katydid runs %s` lists its tasks", repeat->job,
@@ -166,6 +164,17 @@ static int choose_items(struct repeat *repeat, const struct definition *definiti
     return sign_check(&repeat->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user);
 }
 
+// Returns true if the job still divides its runs as when it had the task. Otherwise all the work is redone.
+static bool is_current_task(const struct repeat *repeat, const struct node_id *target)
+{
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    const struct spread *fanout = &definition->fanout;
+    if (definition_has_each(definition)) // choose_items() compares the lists
+        return true;
+    return fanout->kind &&
+           spread_task_of(target).count == (spread_is_at_once(fanout->kind) ? fanout->count : 0);
+}
+
 int retry_tasks_choose(struct repeat *repeat)
 {
     if (definition_has_each(&repeat->session.view.signed_.definition))
@@ -201,10 +210,12 @@ int retry_tasks_choose(struct repeat *repeat)
 int retry_tasks_keep_files(struct repeat *repeat)
 {
     struct run_request *request = &repeat->request;
-    request->keeps_files = repeat->old.keeps_files;
-    for (size_t i = 0; i < repeat->tasks.count; i++)
+    request->keeps_files =
+        repeat->old.keeps_files && (!repeat->old.done_count || is_current_task(repeat, repeat->old.done));
+    for (const struct control_run *task = repeat->tasks.rows; task < repeat->tasks.rows + repeat->tasks.count;
+         task++)
         request->keeps_files |=
-            repeat->tasks.rows[i].files.size_bytes && repeat->tasks.rows[i].status == LEDGER_OK;
+            task->files.size_bytes && task->status == LEDGER_OK && is_current_task(repeat, &task->target);
     if (request->keeps_files)
         request->kept_files = repeat->run->task_count ? repeat->run->task_index : repeat->old.kept_files;
     if (!request->keeps_files || request->kept_files.size_bytes)
