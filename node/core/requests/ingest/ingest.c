@@ -618,58 +618,12 @@ static void apply_and_retry(struct ingest *ingest)
     ingest_retry(ingest);
 }
 
-void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope)
+int ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope)
 {
-    if (add_from_peer(ingest, from, envelope, true) == 0)
+    const int outcome = add_from_peer(ingest, from, envelope, true);
+    if (outcome == 0)
         apply_and_retry(ingest);
-}
-
-// Returns true if an unknown peer may submit this record as proof of membership. An admission signed by an
-// expired operator key is rejected whatever its date. If it really was signed in time, it will reach this
-// node through an existing member.
-static bool is_introduction(const struct ingest *ingest, struct bytes record)
-{
-    struct envelope envelope;
-    if (envelope_parse(record, &envelope))
-        return false;
-    if (envelope.kind == ENVELOPE_NODE)
-        return !permission_has_expired(&ingest->self->authority, &envelope.signer, ingest->self->wall_ms);
-    return envelope.kind == ENVELOPE_AUTHORITY || envelope.kind == ENVELOPE_INVITE ||
-           envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
-}
-
-size_t ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_list list;
-    size_t refused_count = 0;
-    if (message_list_decode(payload, &arena, &list))
-        return refused_max;
-    for (size_t i = 0; i < list.count && refused_count < refused_max; i++) {
-        if (!list.items[i].size || list.items[i].data[0] != ENVELOPE_AUTHORITY)
-            continue;
-        const int outcome = add_from_peer(ingest, &(struct node_id){{0}}, list.items[i], true);
-        if (outcome == 0)
-            apply_and_retry(ingest);
-        // The ancestors of a checkpoint come newest first, and so lack their parents.
-        refused_count += outcome == INGEST_SIGNER_UNKNOWN ? !ingest->self->authority.vouched_count
-                                                          : outcome && outcome != INGEST_KNOWN;
-    }
-    return refused_count;
-}
-
-void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_list list;
-    const struct node_id no_node = {{0}};
-    if (!message_list_decode(payload, &arena, &list))
-        for (size_t i = 0; i < list.count; i++) {
-            if (is_introduction(ingest, list.items[i]))
-                ingest_peer_record(ingest, &no_node, list.items[i]);
-            else
-                ingest->self->rejected++;
-        }
+    return outcome;
 }
 
 // Ingests a list of records from a peer. New records are gossiped to other nodes only after this node has

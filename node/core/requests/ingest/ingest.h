@@ -48,8 +48,8 @@ void ingest_drop_record(struct ingest *ingest, const struct hash *id, uint64_t s
 void ingest_retry(struct ingest *ingest);
 
 // Ingests one record from a peer, for the authority log, the node directory or the job table, and gossips it
-// if it is new.
-void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
+// if it is new. Returns as ingest_record().
+int ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
 // Verifies, stores and applies a list of signed records from a peer. Returns false if the list is malformed.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Ingests the membership proof that an unknown node presents, as the caller or as the listener.
