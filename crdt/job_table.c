@@ -202,8 +202,10 @@ static void remove_from_job(struct table *table, struct table_job *job, struct t
 }
 
 // Returns the wall time from which a superseded record may be dropped, or INT64_MAX for any other.
-static int64_t old_ms(const struct table_record *record)
+static int64_t old_ms(const struct table *table, const struct table_record *record)
 {
+    if (record->is_fallback && record->permission == PERMISSION_VOID)
+        return MAX_OF(table->voided_ms, stamp_wall_ms(record->stamp)) + TABLE_OLD_MS + 1;
     if (!record->job || record->is_live || (record->is_fallback && record->is_hidden) ||
         (record->kind == TABLE_RECORD_OUTLINE && record == table_job_outline(record->job)))
         return INT64_MAX;
@@ -218,7 +220,7 @@ static int64_t old_ms(const struct table_record *record)
 
 static void plan_record_pruning(struct table *table, const struct table_record *record)
 {
-    table->prunable_ms = MIN_OF(table->prunable_ms, old_ms(record));
+    table->prunable_ms = MIN_OF(table->prunable_ms, old_ms(table, record));
     if (record->expires_ms)
         table->prunable_ms = MIN_OF(table->prunable_ms, record->expires_ms);
 }
@@ -579,6 +581,8 @@ void table_recheck(struct table *table, const struct authority_log *log)
         if (permission == record->permission)
             continue;
         record->permission = (uint8_t)permission;
+        if (permission == PERMISSION_VOID)
+            table->voided_ms = table->pruned_ms;
         if (record->job)
             mark_job(table, record->job);
         else
@@ -603,7 +607,7 @@ void table_forget(struct table *table, const struct record_id *id)
 
 static bool is_old(const struct table *table, const struct table_record *record)
 {
-    return old_ms(record) <= table->pruned_ms;
+    return old_ms(table, record) <= table->pruned_ms;
 }
 
 static bool is_expired(const struct table *table, const struct table_record *record)

@@ -443,7 +443,10 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
 void table_job_mark_fallbacks(struct table_job *job)
 {
     AUTO_FREE struct highest {
-        struct node_id signer;
+        struct holder {
+            struct node_id signer;
+            bool is_void;
+        } holder;
         uint64_t stamp;
         size_t unmarked_count; // of its pages; any other record counts as one page
     } *keys = NULL;
@@ -452,22 +455,24 @@ void table_job_mark_fallbacks(struct table_job *job)
     for (struct table_record *record = job->records; record; record = record->next) {
         record->is_fallback = table_job_is_last_good(record);
         record->is_hidden &= !record->is_live;
-        if (!table_record_counts(record) || record->kind == TABLE_RECORD_OUTLINE)
+        const bool is_void =
+            record->permission == PERMISSION_VOID && !table_record_is_pause_or_resume(record);
+        if (!(table_record_counts(record) || is_void) || record->kind == TABLE_RECORD_OUTLINE)
             continue;
         if (table_record_is_pause_or_resume(record)) {
             record->is_fallback = record->incarnation == incarnation && incarnation < job->incarnation;
             continue;
         }
-        const struct node_id signer = table_record_signer(record);
-        struct highest *highest = FIND_BY(keys, count, signer, &signer);
+        const struct holder holder = {table_record_signer(record), is_void};
+        struct highest *highest = FIND_BY(keys, count, holder, &holder);
         if (!highest) {
             highest = APPEND(keys, count, capacity);
-            *highest = (struct highest){signer, record->stamp, (size_t)1 << record->page.bits};
+            *highest = (struct highest){holder, record->stamp, (size_t)1 << record->page.bits};
         }
         if (highest->unmarked_count && highest->stamp == record->stamp) {
             highest->unmarked_count--;
             record->is_fallback = true;
-            incarnation = record->incarnation;
+            incarnation = is_void ? incarnation : record->incarnation;
         }
     }
 }

@@ -83,7 +83,7 @@ bool table_job_update_pause(struct table_job *job, struct table_record *record, 
 // Marks the records that take effect if those of other keys become void: each key's highest definition,
 // deletion or set of pages, and the pauses and resumes of such a definition once it is deleted. Where others
 // are dropped, these are only hidden, so no key can evict what another has signed. The last good version is
-// kept in the same way.
+// kept in the same way, and so is each key's highest void record, because a root key can undo a revocation.
 void table_job_mark_fallbacks(struct table_job *job);
 // Returns a superseded definition, page, outline or delete below the highest ones that are kept, or NULL.
 // Hides the fallbacks among those instead.

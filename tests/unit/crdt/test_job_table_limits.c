@@ -263,6 +263,23 @@ static void no_key_evicts_the_last_records_of_another(void **state)
     assert_true(hash_equal(&before, &after));
 }
 
+static void a_revocation_that_may_be_undone_loses_no_last_record(void **state)
+{
+    (void)state;
+    CLEANUP(support_record_deinit)
+    struct support_record deletion = support_delete(&fx, &fx.alice, "old", 2, 5);
+    assert_int_equal(support_table_add(&fx, &deletion), 0);
+    for (uint64_t incarnation = 4; incarnation < 3 * TABLE_JOB_OLD_DELETE_COUNT_MAX; incarnation += 2)
+        assert_int_equal(submit(support_delete(&fx, &fx.bob, "old", incarnation, 9)), 0);
+    table_prune(&fx.table, SUPPORT_WALL_MS + 100 * DAY);
+    support_trust_entry(&fx.trust, support_revoke(SUPPORT_ALICE, support_stamp(10)), NULL);
+    table_recheck(&fx.table, &fx.trust.log);
+    table_prune(&fx.table, SUPPORT_WALL_MS + 134 * DAY);
+    assert_non_null(table_find_record(&fx.table, &deletion.id));
+    table_prune(&fx.table, SUPPORT_WALL_MS + 136 * DAY);
+    assert_null(table_find_record(&fx.table, &deletion.id));
+}
+
 static void the_last_good_version_outlasts_edits_age_and_a_full_share(void **state)
 {
     (void)state;
@@ -341,6 +358,7 @@ int main(void)
         TEST(conflicts_are_limited_alike_in_any_order),
         TEST(earlier_pauses_do_not_slow_the_next),
         TEST(no_key_evicts_the_last_records_of_another),
+        TEST(a_revocation_that_may_be_undone_loses_no_last_record),
         TEST(the_last_good_version_outlasts_edits_age_and_a_full_share),
         TEST(pauses_of_one_key_lock_no_other_out),
         TEST(a_small_one_off_job_counts_as_a_large_one),
