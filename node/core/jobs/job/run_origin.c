@@ -6,7 +6,9 @@
 #include "node/core/jobs/causes/upstream_fan_in.h"
 #include "node/core/jobs/job/jobs.h"
 #include "proto/base/sorted_array.h"
+#include "proto/base/text.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +18,11 @@ struct walk { // a breadth-first search
     const struct job **queue; // owned
     size_t count, capacity;
     int64_t changed_ms;
+    size_t match_count; // names that have been compared with a pattern
 };
+
+// Every run of a dependent job may need a walk. One that takes more than this has an unknown result.
+enum { MATCH_COUNT_MAX = 4096 };
 
 static void visit(struct walk *walk, const struct job *job)
 {
@@ -30,17 +36,32 @@ static void visit(struct walk *walk, const struct job *job)
         *APPEND(walk->queue, walk->count, walk->capacity) = job;
 }
 
-static void visit_upstream(struct walk *walk, const struct job *job, const struct definition_trigger *trigger)
+// Only the names that begin like the pattern are compared with it.
+static void visit_matches(struct walk *walk, const struct job *downstream, const char *pattern)
 {
     const struct jobs *jobs = walk->jobs;
-    for (size_t i = 0; i < trigger->job_count; i++) {
-        const bool is_pattern = strpbrk(trigger->jobs[i], "*?") != NULL;
-        if (!is_pattern)
-            visit(walk, jobs_find(jobs, trigger->jobs[i]));
-        for (size_t k = 0; is_pattern && k < jobs->count; k++)
-            if (upstream_is_named(trigger, job->name, jobs->items[k]->name, jobs->items[k]->spec.is_hook))
-                visit(walk, jobs->items[k]);
+    char prefix[NAME_JOB_SIZE];
+    snprintf(prefix, sizeof prefix, "%.*s", (int)strcspn(pattern, "*?"), pattern);
+    for (size_t i = jobs_count_up_to(jobs, prefix) - (jobs_find(jobs, prefix) != NULL);
+         i < jobs->count && text_starts_with(jobs->items[i]->name, prefix); i++) {
+        const struct job *job = jobs->items[i];
+        if (++walk->match_count > MATCH_COUNT_MAX) {
+            walk->changed_ms = INT64_MAX;
+            return;
+        }
+        if (job != downstream && upstream_matches(pattern, job->name, job->spec.is_hook))
+            visit(walk, job);
     }
+}
+
+static void visit_upstream(struct walk *walk, const struct job *job, const struct definition_trigger *trigger)
+{
+    for (size_t i = 0; i < trigger->job_count; i++)
+        if (!strpbrk(trigger->jobs[i], "*?"))
+            visit(walk, jobs_find(walk->jobs, trigger->jobs[i]));
+    for (size_t i = 0; i < trigger->job_count; i++)
+        if (strpbrk(trigger->jobs[i], "*?"))
+            visit_matches(walk, job, trigger->jobs[i]);
 }
 
 struct run_origin run_record_find_origin(const struct jobs *jobs, const struct job *job,

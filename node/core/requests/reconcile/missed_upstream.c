@@ -19,6 +19,7 @@
 #include "node/core/requests/reconcile/inquiry_rule.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
+#include "proto/record/transient_job.h"
 
 enum { PAGE_RUN_COUNT = BOUND(128, 4), PAGE_MS = 250, WAIT_COUNT_MAX = 40, IDLE_MS = 3600 * 1000 };
 
@@ -81,13 +82,14 @@ void missed_upstream_survey(struct ingest *ingest)
     ingest->self->inquiries.survey.return_count = ingest->fleet->contacts.return_count;
     ingest->self->inquiries.survey.contacts_ms = ingest->self->now_ms;
     completions_refresh(ingest->sources);
-    for (size_t k = 0; k < store->downstream_count; k++) {
-        const struct completions_downstream *downstream = &store->downstreams[k];
-        if (!downstream->job->spec.is_per_node)
+    JOBS_FOR_EACH (i, ingest->jobs) {
+        const struct job *job = ingest->jobs->items[i];
+        if (!job->row || transient_is_job(job->name))
             continue;
-        JOBS_FOR_EACH (i, ingest->jobs) {
-            const struct job *job = ingest->jobs->items[i];
-            if (job->row && completions_follows(downstream, job->name, job->spec.is_hook))
+        NAME_INDEX_FOR_EACH (k, &store->index, job->name) {
+            const struct completions_downstream *downstream = &store->downstreams[k];
+            if (downstream->job->spec.is_per_node &&
+                completions_follows(downstream, job->name, job->spec.is_hook))
                 add_returned(ingest, job, downstream->job, since_ms);
         }
     }

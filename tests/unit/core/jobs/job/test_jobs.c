@@ -1,10 +1,12 @@
 // test_jobs.c - tests the job table: eligible nodes, pending starts, warnings and removal of deleted jobs.
+#include "node/core/jobs/job/run_record.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 #include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -181,10 +183,33 @@ static void history_retention_follows_the_definition(void **state)
     assert_int_equal(jobs_retention(&core->jobs, "main/nobody").keep_runs, 0);
 }
 
+static void search_for_an_origin_is_bounded_and_ignores_other_names(void **state)
+{
+    (void)state;
+    static const char *const NARROW = "main/up*", *const WIDE = "main/*z";
+    struct definition definition = support_definition("up");
+    definition.spread = DEFINITION_SPREAD_ALL;
+    const struct job *up = support_core_job(core, &definition);
+    for (int i = 0; i < 5000; i++) {
+        char name[NAME_JOB_SIZE];
+        snprintf(name, sizeof name, "main/other%d", i);
+        (void)jobs_get(&core->jobs, name);
+    }
+    const struct job *down = jobs_get(&core->jobs, "main/down");
+    struct definition_trigger after = {.kind = DEFINITION_AFTER, .jobs = &NARROW, .job_count = 1};
+    const struct run_origin origin = run_record_find_origin(&core->jobs, down, &after, &core->self.id, up);
+    assert_ptr_equal(origin.job, up);
+    assert_int_not_equal(origin.changed_ms, INT64_MAX);
+    after.jobs = &WIDE;
+    assert_int_equal(run_record_find_origin(&core->jobs, down, &after, &core->self.id, up).changed_ms,
+                     INT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(job_runs_on_nodes_matching_its_labels_and_name),
+        SUPPORT_CORE_TEST(search_for_an_origin_is_bounded_and_ignores_other_names),
         SUPPORT_CORE_TEST(passive_clone_runs_nothing),
         SUPPORT_CORE_TEST(deleted_job_runs_nowhere_and_is_freed_after_last_run),
         SUPPORT_CORE_TEST(pending_starts_are_sorted_by_time),
