@@ -22,11 +22,13 @@ class History(fleet_case.FleetCase):
     def test_a_worker_takes_its_commands_only_from_a_peer(self):
         one = self.fleet.first_node()
         worker = self.fleet.join("w", one, "--worker")
-        one.add("job", "--node", "w", "--", "true")
+        one.add("job", "--node", "w", "--daily", "02:00", "--not-after", "2026-01-01", "--", "true")
         one.run("run", "job", "--wait")
         one.stop()
         for command in ("set", "job", "--", "id"), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--"), ("run", "job", "--env", "A=b"):
             self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
+        backfill = worker.run("run", "job", "--from", "2025-06-01", "--until", "2025-06-02", status=fleet.FAILED)
+        self.assertIn("only from a peer", " ".join(backfill.stderr.split()))
         worker.run("run", "job", status=None)
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")
         one.start()

@@ -279,6 +279,18 @@ static void reply_versions(struct audit_log *log, uint64_t client, const char *n
             reply_record(log, client, table_record_bytes(record));
 }
 
+// Returns from how many peers a client's round pulls. One that was out of contact may be the only one with
+// some entries, so after a return the round covers all.
+static size_t count_pulls(struct audit_log *log)
+{
+    const struct contact_history *contacts = &log->net->fleet->contacts;
+    const size_t other_count = log->net->self->directory.peers.count - 1;
+    const bool has_returns = !log->has_compared_all || log->return_count != contacts->return_count;
+    log->has_compared_all = true;
+    log->return_count = contacts->return_count;
+    return has_returns ? other_count : MIN_OF(other_count, (size_t)CLIENT_PULL_COUNT);
+}
+
 void audit_log_on_request(struct audit_log *log, uint64_t client, const struct control_request *request)
 {
     struct self *self = log->net->self;
@@ -301,7 +313,7 @@ void audit_log_on_request(struct audit_log *log, uint64_t client, const struct c
         *APPEND(log->clients, log->client_count, log->client_capacity) = client;
         timer_start(&self->timers, &log->client_timer, self->now_ms + CLIENT_MS, release_clients, log);
         if (!log->pull_count)
-            start_round(log, MIN_OF(self->directory.peers.count - 1, (size_t)CLIENT_PULL_COUNT));
+            start_round(log, count_pulls(log));
     }
 }
 

@@ -22,6 +22,8 @@ struct audit_log {
     struct node_id silent;     // a peer whose last pulls have failed; each round ends with it
     size_t failure_count;      // of those pulls, or 0 if there is no such peer
     struct node_id unverified; // a peer that has sent entries of a key that is unknown here, or zero
+    bool has_compared_all;     // a round with all peers has begun
+    uint64_t return_count;     // of the contact history at that time
     struct timeout timer, client_timer;
     struct audit_query *queries; // owned; those that wait for the disk
     size_t query_count, query_capacity;

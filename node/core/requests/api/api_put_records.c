@@ -123,6 +123,20 @@ static bool brings_own_command(const struct api *api, struct bytes record)
            (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
 }
 
+// Returns true for an event or request that the claims of its runs would not carry to a peer's audit log.
+static bool eludes_claims(struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct run_request request;
+    if (envelope_parse(record, &envelope) ||
+        (envelope.kind != ENVELOPE_RUN_REQUEST && envelope.kind != ENVELOPE_EVENT))
+        return false;
+    return record.size > LIMIT_CAUSE_RECORD_SIZE_MAX ||
+           (envelope.kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope.body, &arena, &request) &&
+            request.from_ms);
+}
+
 // Returns true if the record may end a pause of another key. On a worker, no peer might log that either.
 static bool lifts_foreign_pause(const struct api *api, struct bytes record)
 {
@@ -155,6 +169,10 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
     if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
         return "a worker keeps no history of changes, so it takes its commands, arguments and variables only "
                "from a peer; repeat this there, or with --url ssh://PEER";
+    if (fleet_is_worker(api->fleet, &api->self->id) && eludes_claims(record))
+        return "a worker keeps no history of changes, so it takes a backfill or a request of this size only "
+               "from a "
+               "peer; repeat this there, or with --url ssh://PEER";
     if (fleet_is_worker(api->fleet, &api->self->id) && lifts_foreign_pause(api, record))
         return "a worker keeps no history of changes, so it takes the pause of a batch or the end of another "
                "key's pause only from a peer; repeat this there, or with --url ssh://PEER";

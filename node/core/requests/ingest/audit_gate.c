@@ -277,7 +277,27 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
                       (const char *)command.data + at);
 }
 
-void audit_gate_on_cause(struct self *self, struct bytes record)
+// Returns true if the operator's record is the run's cause, and a request is for that job and in scope.
+static bool is_cause_of(const struct self *self, const struct envelope *envelope, const struct record_id *id,
+                        const struct ledger_occurrence *run)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct run_request request;
+    char job[NAME_JOB_SIZE];
+    if (!hash_equal(&id->hash, &run->cause))
+        return false;
+    if (envelope->kind == ENVELOPE_EVENT)
+        return true;
+    if (run_request_decode(envelope->body, &arena, &request))
+        return false;
+    name_join_job(request.namespace_name, request.name, job);
+    struct permission_request permission = permission_for_request(&request);
+    permission.record = &id->hash;
+    return strcmp(job, run->job) == 0 &&
+           permission_check(&self->authority, &envelope->signer, &permission) != PERMISSION_OUT_OF_SCOPE;
+}
+
+void audit_gate_on_cause(struct self *self, const struct ledger_occurrence *run, struct bytes record)
 {
     struct envelope envelope;
     if (!record.size || envelope_parse(record, &envelope) ||
@@ -290,6 +310,7 @@ void audit_gate_on_cause(struct self *self, struct bytes record)
     struct record_id id = envelope_id(&envelope, &self->fleet, &signer->key);
     const struct hash mark = hash_tagged("katydid-logged-cause", record); // many workers may bring it
     if (event_set_find(&self->events, &id.hash) || table_find_record(&self->table, &id) ||
+        !is_cause_of(self, &envelope, &id, run) ||
         verified_records_has(&self->verified, bytes_of(&mark, sizeof mark)) ||
         envelope_verify(&envelope, &self->fleet, &signer->key, &id))
         return;

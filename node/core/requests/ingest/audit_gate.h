@@ -26,6 +26,6 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
                             enum effect_write_class class);
 // Logs the operator's event or request that a worker's run carries, unless this peer has that record. The
 // worker may have taken it from a client, and it may have expired before any peer accepted it.
-void audit_gate_on_cause(struct self *self, struct bytes record);
+void audit_gate_on_cause(struct self *self, const struct ledger_occurrence *run, struct bytes record);
 
 #endif

@@ -1,0 +1,63 @@
+// test_audit_gate.c - tests what a peer's audit log takes from a worker's runs, and from which peers it
+// pulls.
+#include "node/core/requests/ingest/audit_gate.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct support_core *const core = &support_core_fixture;
+
+static bool is_logged(struct ledger_occurrence run, const struct support_record *record)
+{
+    support_core_drain(core);
+    audit_gate_on_cause(&core->self, &run, buffer_view(&record->envelope));
+    return support_core_next(core, EFFECT_STORE) != NULL;
+}
+
+static void a_request_is_logged_only_with_a_run_that_it_has_caused(void **state)
+{
+    (void)state;
+    CLEANUP(support_record_deinit)
+    struct support_record request = support_run_request(&core->keys, &core->keys.alice, "backup", 1);
+    assert_false(is_logged((struct ledger_occurrence){.job = "main/backup", .cause = {{1}}}, &request));
+    assert_false(
+        is_logged((struct ledger_occurrence){.job = "main/other", .cause = request.id.hash}, &request));
+    assert_true(
+        is_logged((struct ledger_occurrence){.job = "main/backup", .cause = request.id.hash}, &request));
+}
+
+static size_t count_pulls(void)
+{
+    struct audit_log *log = &core->ledger.audit;
+    log->pull_count = 0;
+    audit_log_on_request(log, 1, &(struct control_request){.job = ""});
+    return log->pull_count;
+}
+
+static void history_asks_all_peers_once_one_has_returned(void **state)
+{
+    (void)state;
+    core->ledger.audit.net = &core->net;
+    core->ledger.audit.is_kept = true;
+    for (uint8_t i = 1; i <= 5; i++) {
+        (void)support_core_add_peer(core, SUPPORT_NODE + i, NULL);
+        (void)support_core_alive(core, SUPPORT_NODE + i,
+                                 (struct member_alive){.incarnation = 2, .features = features_of_build()});
+    }
+    assert_int_equal(count_pulls(), 5);
+    assert_int_equal(count_pulls(), 3);
+    core->fleet.contacts.return_count++;
+    assert_int_equal(count_pulls(), 5);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_CORE_TEST(a_request_is_logged_only_with_a_run_that_it_has_caused),
+        SUPPORT_CORE_TEST(history_asks_all_peers_once_one_has_returned),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
