@@ -166,6 +166,7 @@ static void send_cancellations(struct net *net, const struct node_id *to,
     char name[NAME_JOB_SIZE];
     name_join_job(fields->namespace_name, fields->name, name);
     for (const struct table_run_request *row = NULL;
+         !links_is_congested(net, to) &&
          (row = table_next_request_of(&net->self->table, name, RUN_REQUEST_CANCEL, row));)
         if (row->body.incarnation == fields->incarnation &&
             (!row->body.target_count || node_id_is_among(to, row->body.targets, row->body.target_count)))

@@ -612,10 +612,25 @@ static int add_from_peer(struct ingest *ingest, const struct node_id *from, stru
     return is_valid && follow_view(ingest, from, envelope, result.ticket) ? 0 : outcome;
 }
 
+void ingest_retry_in_turn(struct ingest *ingest)
+{
+    enum { RECORD_US = 400, BURST_US = 1000 * 1000 };
+    const uint64_t now_ms = ingest->self->now_ms, cost_us = ingest->net->sync.waiting_count * RECORD_US;
+    if (!ingest->owes_retry)
+        return;
+    ingest->owes_retry = !rate_limiter_consume(&ingest->retry_rate, now_ms, (struct rate){cost_us, BURST_US});
+    timer_stop(&ingest->net->timers, &ingest->retry_timer);
+    if (ingest->owes_retry)
+        timer_start(&ingest->net->timers, &ingest->retry_timer, now_ms + cost_us / 1000 + 1, NULL, NULL);
+    else
+        ingest_retry(ingest);
+}
+
 static void apply_and_retry(struct ingest *ingest)
 {
     ingest_apply_changes(ingest);
-    ingest_retry(ingest);
+    ingest->owes_retry = true;
+    ingest_retry_in_turn(ingest);
 }
 
 int ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope)

@@ -29,6 +29,9 @@ struct ingest {
     struct refused_records refused;
     struct timeout sweep_timer;  // of ingest/withdrawals.c
     struct timeout reload_timer; // after revocations, expulsions or demotions were undone
+    bool owes_retry;             // a record has been accepted since the waiting ones were last retried
+    struct timeout retry_timer;  // causes a step when that retry may happen
+    struct rate_limiter retry_rate;
 
     struct node_metrics report;
     struct peer_query_incoming *queries; // owned
@@ -46,6 +49,9 @@ void ingest_drop_record(struct ingest *ingest, const struct hash *id, uint64_t s
 // Retries records that were waiting for a missing dependency (transport/table_sync.h), then calls
 // ingest_apply_changes.
 void ingest_retry(struct ingest *ingest);
+// Does a retry that is owed, if retries have not used up about a quarter of the time: each checks the
+// signature of every waiting record again. Call in each step.
+void ingest_retry_in_turn(struct ingest *ingest);
 
 // Ingests one record from a peer, for the authority log, the node directory or the job table, and gossips it
 // if it is new. Returns as ingest_record().

@@ -5,6 +5,9 @@
 #include "node/core/fleet/state/self.h"
 #include "proto/peer/message.h"
 
+// Records of one introduction that may be refused or have to wait. Each costs a signature check.
+enum { USELESS_COUNT_MAX = 16 };
+
 // Returns true if an unknown peer may submit this record as proof of membership. An admission signed by an
 // expired operator key is rejected whatever its date. If it really was signed in time, it will reach this
 // node through an existing member.
@@ -15,8 +18,11 @@ static bool is_introduction(const struct ingest *ingest, struct bytes record)
         return false;
     if (envelope.kind == ENVELOPE_NODE)
         return !permission_has_expired(&ingest->self->authority, &envelope.signer, ingest->self->wall_ms);
+    const struct directory_node *signer = directory_find(&ingest->self->directory, &envelope.signer);
+    if (envelope.kind == ENVELOPE_KEYS) // an expelled node could sign new ones without end
+        return !signer || !signer->is_revoked;
     return envelope.kind == ENVELOPE_AUTHORITY || envelope.kind == ENVELOPE_INVITE ||
-           envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
+           envelope.kind == ENVELOPE_ADMISSION;
 }
 
 size_t ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max)
@@ -42,11 +48,14 @@ void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     const struct node_id no_node = {{0}};
-    if (!message_list_decode(payload, &arena, &list))
-        for (size_t i = 0; i < list.count; i++) {
-            if (is_introduction(ingest, list.items[i]))
-                ingest_peer_record(ingest, &no_node, list.items[i]);
-            else
-                ingest->self->rejected++;
+    if (message_list_decode(payload, &arena, &list))
+        return;
+    for (size_t i = 0, useless_count = 0; i < list.count && useless_count < USELESS_COUNT_MAX; i++) {
+        if (!is_introduction(ingest, list.items[i])) {
+            ingest->self->rejected++;
+            continue;
         }
+        const int outcome = ingest_peer_record(ingest, &no_node, list.items[i]);
+        useless_count += outcome && outcome != INGEST_KNOWN;
+    }
 }

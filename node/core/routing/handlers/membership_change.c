@@ -175,6 +175,24 @@ void fleet_loaded(struct core *core)
     discovery_start(&core->net);
 }
 
+// Charges a rumor to the worker that has sent it, or else to the restricted key that has signed its record.
+// Returns false while that sender is over its share of the time. Anti-entropy then brings its records in
+// bulk.
+static bool pays_for_rumor(struct core *core, const struct gossip_output *output)
+{
+    struct envelope envelope;
+    const struct node_id *payer = fleet_is_worker(&core->fleet, &output->node) ? &output->node : NULL;
+    if (!payer && output->class == FLEET_CLASS_RECORD && !envelope_parse(output->data, &envelope) &&
+        authority_log_find_operator(&core->self.authority, &envelope.signer) &&
+        share_key_is_restricted(&core->self.authority, &envelope.signer))
+        payer = &envelope.signer;
+    if (payer && time_share_defer(&core->self, payer))
+        return false;
+    if (payer)
+        time_share_add(&core->self, payer, 1);
+    return true;
+}
+
 static void deliver(struct core *core, const struct gossip_output *output)
 {
     assert(!node_id_is_zero(
@@ -183,6 +201,8 @@ static void deliver(struct core *core, const struct gossip_output *output)
     CLEANUP(buffer_deinit) struct buffer data = {0};
     buffer_add(&data, output->data.data, output->data.size);
     if (!worker_may_send(&core->fleet, &output->node, WORKER_RUMOR, output->class))
+        return;
+    if (!pays_for_rumor(core, output))
         return;
     if (output->class < RUMOR_APP) {
         struct gossip_record record = {.from = output->node, .vouched_ms = output->vouched_ms};

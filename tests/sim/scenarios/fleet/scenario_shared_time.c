@@ -1,7 +1,10 @@
 // scenario_shared_time.c - no worker takes a peer's time, and no pass over all jobs decodes them again and
 // again.
 #include "crdt/table_record.h"
+#include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/transport/table_sync.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "proto/peer/gossip_packet.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_protocol.h"
@@ -15,11 +18,13 @@ static const struct hash UNKNOWN = {{1}};
 
 static struct {
     struct sim *sim;
-    size_t want_counts[MODEST + 1], decode_count;
+    size_t want_counts[MODEST + 1], decode_count, rumor_count;
     uint64_t step;                     // of the peer, when it last served a request
     size_t step_count, step_count_max; // requests that it has served in that step, and in any
 } seen;
 
+int __real_ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
+int __wrap_ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
 bool __real_sync_on_want(struct net *net, const struct node_id *from, struct bytes body);
 bool __wrap_sync_on_want(struct net *net, const struct node_id *from, struct bytes body);
 void __real_table_record_definition(const struct table_record *record, struct arena *arena,
@@ -48,6 +53,17 @@ void __wrap_table_record_definition(const struct table_record *record, struct ar
 {
     seen.decode_count++;
     __real_table_record_definition(record, arena, ret);
+}
+
+// Each of its rumors takes 1 s.
+int __wrap_ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope)
+{
+    if (seen.sim && node_id_equal(from, &seen.sim->nodes[GREEDY]->identity->id) &&
+        envelope.size == sizeof UNKNOWN) {
+        seen.rumor_count++;
+        seen.sim->nodes[PEER]->busy_ms += 1000;
+    }
+    return __real_ingest_peer_record(ingest, from, envelope);
 }
 
 static void want(struct sim *sim, size_t worker, size_t count)
@@ -92,6 +108,25 @@ static void costly_requests_of_a_worker_wait_for_its_share(void **state)
     assert_int_equal(seen.want_counts[GREEDY], WANT_COUNT); // none is lost
     assert_in_range(seen.step_count_max, 1, 16);
     assert_int_equal(count_problems(sim), 0);
+    seen.sim = NULL;
+    scenario_end(sim);
+}
+
+static void costly_rumors_of_a_worker_get_no_more_than_its_share(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, 2, "2026-09-22 10:00:00");
+    memset(&seen, 0, sizeof seen);
+    seen.sim = sim;
+    for (uint8_t i = 1; i <= 100; i++) {
+        const uint8_t text[4 + sizeof UNKNOWN] = {PACKET_RUMORS, FLEET_CLASS_RECORD, sizeof UNKNOWN, 0, i};
+        CLEANUP(buffer_deinit)
+        struct buffer packet =
+            sim_protocol_seal(sim->nodes[GREEDY], sim->nodes[PEER], bytes_of(text, sizeof text));
+        sim_net_datagram(sim->nodes[GREEDY], &sim->nodes[PEER]->identity->address, buffer_view(&packet));
+        sim_run(sim, 200);
+    }
+    assert_in_range(seen.rumor_count, 8, 13); // half of 20 s, and the burst
     seen.sim = NULL;
     scenario_end(sim);
 }
@@ -160,6 +195,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(costly_requests_of_a_worker_wait_for_its_share),
+        cmocka_unit_test(costly_rumors_of_a_worker_get_no_more_than_its_share),
         cmocka_unit_test(many_groups_cost_no_more_than_one),
         cmocka_unit_test(many_zones_cost_no_more_than_one),
     };

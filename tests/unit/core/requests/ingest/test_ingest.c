@@ -168,6 +168,54 @@ static void record_of_unknown_signer_is_deferred(void **state)
     support_envelope_deinit(&node);
 }
 
+static void waiting_records_are_not_retried_for_each_of_many_others(void **state)
+{
+    (void)state;
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    const struct envelope_signer signer = support_signer(&core->self.fleet, OTHER);
+    for (uint8_t i = 1; i <= 200; i++) {
+        struct support_envelope junk = support_sign_keys(&signer, &(struct record_id){{{i}}}, 9);
+        ingest_peer_record(&core->ingest, &other, buffer_view(&junk.bytes));
+        support_envelope_deinit(&junk);
+    }
+    for (uint64_t version = 1; version <= 20; version++)
+        (void)receive_record(&other, definition("backup", version));
+    struct support_envelope node, keys = new_node_keys(&node);
+    ingest_peer_record(&core->ingest, &other, buffer_view(&keys.bytes));
+    ingest_peer_record(&core->ingest, &other, buffer_view(&node.bytes));
+    assert_int_equal(core->net.sync.waiting_count, 201);
+    support_core_advance(core, 200);
+    ingest_retry_in_turn(&core->ingest);
+    assert_int_equal(core->net.sync.waiting_count, 200);
+    support_envelope_deinit(&keys);
+    support_envelope_deinit(&node);
+}
+
+// Presents 100 keys of node OTHER that name an unknown admission, and returns how many records then wait.
+static size_t introduce_junk(void)
+{
+    const struct envelope_signer signer = support_signer(&core->self.fleet, OTHER);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_list_encode(NULL, 0, &body);
+    for (uint8_t i = 1; i <= 100; i++) {
+        struct support_envelope junk = support_sign_keys(&signer, &(struct record_id){{{i}}}, 9);
+        assert_true(message_list_prepend(&body, buffer_view(&junk.bytes), SIZE_MAX));
+        support_envelope_deinit(&junk);
+    }
+    ingest_peer_introduction(&core->ingest, buffer_view(&body));
+    return core->net.sync.waiting_count;
+}
+
+static void an_introduction_has_few_useless_records_and_none_of_an_expelled_node(void **state)
+{
+    (void)state;
+    (void)support_core_add_peer(core, OTHER, NULL);
+    assert_int_equal(introduce_junk(), 16);
+    sync_forget(&core->net, &(struct node_id){{0}});
+    support_core_expel(core, OTHER);
+    assert_int_equal(introduce_junk(), 0);
+}
+
 static void job_from_a_peer_takes_effect(void **state)
 {
     (void)state;
@@ -211,6 +259,31 @@ static void unknown_peer_may_only_send_identity_records(void **state)
     support_envelope_deinit(&keys);
     support_envelope_deinit(&node);
     support_record_deinit(&job);
+}
+
+static void cancellations_for_a_worker_stop_when_its_link_is_congested(void **state)
+{
+    (void)state;
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    CLEANUP(support_record_deinit) struct support_record job = definition("backup", 1);
+    struct run_request cancel = {.action = RUN_REQUEST_CANCEL,
+                                 .namespace_name = "main",
+                                 .name = "backup",
+                                 .incarnation = 1,
+                                 .not_before_ms = SUPPORT_WALL_MS,
+                                 .not_after_ms = SUPPORT_WALL_MS + 600000,
+                                 .stamp = support_stamp(1),
+                                 .authority_number = authority_log_get_head(&core->self.authority).number};
+    struct support_record record = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct envelope envelope;
+    run_request_encode(&cancel, &body);
+    record.id = envelope_sign(&core->keys.alice, ENVELOPE_RUN_REQUEST, buffer_view(&body), &record.envelope);
+    support_core_add_record(core, record);
+    assert_int_equal(envelope_parse(buffer_view(&job.envelope), &envelope), 0);
+    for (size_t i = 0; i < 20000; i++)
+        view_sync_on_upload(&core->net, &other, &envelope, &job.id, 0);
+    assert_in_range(support_core_count_sent(core, &other, MESSAGE_RECORDS), 1, LINKS_FLOOD_BYTES / 128);
 }
 
 static bool leads_to_purge(struct buffer envelope)
@@ -286,6 +359,9 @@ int main(void)
         SUPPORT_CORE_TEST(malformed_or_forged_record_is_counted_and_explained),
         SUPPORT_CORE_TEST(ledger_records_are_rejected),
         SUPPORT_CORE_TEST(record_of_unknown_signer_is_deferred),
+        SUPPORT_CORE_TEST(waiting_records_are_not_retried_for_each_of_many_others),
+        SUPPORT_CORE_TEST(an_introduction_has_few_useless_records_and_none_of_an_expelled_node),
+        SUPPORT_CORE_TEST(cancellations_for_a_worker_stop_when_its_link_is_congested),
         SUPPORT_CORE_TEST(job_from_a_peer_takes_effect),
         SUPPORT_CORE_TEST(valid_items_of_a_list_are_accepted),
         SUPPORT_CORE_TEST(unknown_peer_may_only_send_identity_records),
