@@ -13,6 +13,7 @@
 #include "node/core/requests/ingest/refused_records.h"
 #include "node/core/requests/query/node_metrics.h"
 #include "proto/base/bytes.h"
+#include "proto/base/rate_limiter.h"
 
 struct ingest {
     struct self *self;

@@ -181,15 +181,15 @@ void fleet_loaded(struct core *core)
 static bool pays_for_rumor(struct core *core, const struct gossip_output *output)
 {
     struct envelope envelope;
-    const struct node_id *payer = fleet_is_worker(&core->fleet, &output->node) ? &output->node : NULL;
-    if (!payer && output->class == FLEET_CLASS_RECORD && !envelope_parse(output->data, &envelope) &&
-        authority_log_find_operator(&core->self.authority, &envelope.signer) &&
-        share_key_is_restricted(&core->self.authority, &envelope.signer))
-        payer = &envelope.signer;
-    if (payer && time_share_defer(&core->self, payer))
+    const bool is_from_worker = fleet_is_worker(&core->fleet, &output->node);
+    if (!is_from_worker && (output->class != FLEET_CLASS_RECORD || envelope_parse(output->data, &envelope) ||
+                            !authority_log_find_operator(&core->self.authority, &envelope.signer) ||
+                            !share_key_is_restricted(&core->self.authority, &envelope.signer)))
+        return true;
+    const struct node_id *payer = is_from_worker ? &output->node : &envelope.signer;
+    if (time_share_defer(&core->self, payer))
         return false;
-    if (payer)
-        time_share_add(&core->self, payer, 1);
+    time_share_add(&core->self, payer, 1);
     return true;
 }
 
