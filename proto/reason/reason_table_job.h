@@ -146,7 +146,7 @@
         "with `katydid run`") \
     ROW(SUMMARY_NODE_REMOVED, OTHER, \
         "a node was removed before its task had succeeded, so that run did not trigger the jobs that wait for " \
-        "all nodes; start those, or this job, with `katydid run`") \
+        "all nodes; start them or this job with `katydid run`, or repeat the step before it with `katydid retry --again`") \
     ROW(SUMMARY_NODE_DRAINED, OTHER, \
         "a drained node skipped its task, so the jobs that wait for all nodes have not started; once the node is " \
         "undrained, excluded with --not-node or removed, `katydid run` starts a new run") \

@@ -98,6 +98,20 @@ class ChainRuns(fleet_case.FleetCase):
         self.assertIn("`katydid retry first --again`", self.node.run("retry", "each", status=fleet.FAILED).stderr)
         self.node.run("retry", "first", "--again", "--chain")
 
+    def test_removing_the_node_that_failed_does_not_hide_the_stopped_chain(self):
+        self.fleet.join("two", self.node, "--label", "site=a")
+        self.node.run("label", "one", "site=a")
+        self.define(first="node: one", each="after: {job: first}, spread: all, where: {site: a}", last="after: {job: each}")
+        for removal in ("label", "two", "site=b"), ("expel", "two"):
+            self.node.run("label", "two", "site=a")
+            self.toggle("each.two")
+            self.node.run("run", "first", "--chain", status=fleet.FAILED)
+            self.toggle("each.two")
+            self.node.run(*removal)
+            fleet.wait_until(lambda: "a node was removed" in " ".join(self.node.run("status", status=None).stdout.split()), 20, "status says so")
+            self.node.run("retry", "first", "--again", "--chain")
+            fleet.wait_until(lambda: "a node was removed" not in " ".join(self.node.run("status", status=None).stdout.split()), 20, "that ends")
+
     def test_again_repeats_all_tasks_and_survives_a_failure(self):
         self.define(**DIAMOND)
         chain = self.node.ask("run", "first", "--chain", "--env", "X=7")["chain_run"]

@@ -31,6 +31,7 @@
 #include "node/core/scheduling/scheduler/vote_wait.h"
 #include "node/core/scheduling/triggers/inbox_upkeep.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/time_units.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 
@@ -113,6 +114,27 @@ static int64_t tolerated_wait_ms(const char *vote_problem)
     return all_answer ? VOTE_WAIT_REBOOT_MS : VOTE_WAIT_REPORT_MS;
 }
 
+// Finds a failure on a node that the job has lost since. That node no longer reports it, but the jobs after
+// this one are still waiting. An edit, a later run that succeeds, or a day ends the report.
+static int64_t find_orphaned_failure(const struct schedule *schedule, const struct job *job,
+                                     struct reason *ret)
+{
+    const struct job_outcomes *outcomes = outcomes_of(job);
+    const int64_t since_ms = MAX_OF(MAX_OF(outcomes->all_good_ms, stamp_wall_ms(job->row->active->stamp)),
+                                    schedule->self->wall_ms - DAY_MS);
+    for (size_t i = 0; job->spec.is_per_node && i < outcomes->node_count; i++) {
+        const struct job_node_outcomes *each = &outcomes->nodes[i];
+        if (each->failure.due_ms > MAX_OF(each->good_ms, since_ms) &&
+            !task_nodes_is_current(schedule->jobs, job, &each->node) &&
+            completions_is_awaited(schedule->sources, job->name, LEDGER_OK) &&
+            owner_is_replica(schedule->jobs, job)) {
+            *ret = reason_make(REASON_SUMMARY_NODE_REMOVED);
+            return each->failure.due_ms;
+        }
+    }
+    return 0;
+}
+
 // A transient job cannot be edited, so a cancellation ends the report.
 static int64_t find_incident(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
@@ -156,6 +178,8 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         since_ms = condition_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = find_incident(schedule, job, ret);
+    if (!since_ms)
+        since_ms = find_orphaned_failure(schedule, job, ret);
     return since_ms ? since_ms : summaries_find_problem(schedule->jobs, job, ret);
 }
 
