@@ -157,6 +157,13 @@ static bool is_granted(const struct control_client *client, const struct control
     return request->action == CONTROL_CONTENT_READ ? may_read : may_add;
 }
 
+// A guest may also read a job's signed history, with which `retry` checks what it signs.
+static bool is_open_to_guests(const struct control_request *request)
+{
+    return control_is_unprivileged(request->kind) ||
+           (request->kind == CONTROL_BACKUP && request->job[0] && !request->run[0]);
+}
+
 static void submit_request(struct control_client *client, struct bytes message)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -164,7 +171,7 @@ static void submit_request(struct control_client *client, struct bytes message)
     if (control_request_decode(message, &arena, &event.is.control.request) ||
         (client->grants.size && !is_granted(client, &event.is.control.request))) {
         disconnect(client);
-    } else if (client->is_guest && !control_is_unprivileged(event.is.control.request.kind)) {
+    } else if (client->is_guest && !is_open_to_guests(&event.is.control.request)) {
         refuse_guest(client);
     } else {
         client->is_busy = client->has_request = true;

@@ -3,7 +3,8 @@
 //
 // The runner owns the listening socket, so clients wait through a restart of the network process. Root and
 // the owner of DIR may send any request (SO_PEERCRED). If guests are enabled, any other user who can connect
-// is a guest. Guests are limited to the requests in control_is_unprivileged and to half of the connections.
+// is a guest. Guests are limited to control_is_unprivileged(), to signed history, and to half of the
+// connections.
 //
 // A client has one request in flight: the next is read after the last reply. A client therefore costs at most
 // one frame and one response. A log may be larger than memory, so the core sends it in pieces of

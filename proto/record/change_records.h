@@ -89,9 +89,8 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     uint32_t due_count; // in that range, over all triggers, as the signer has counted; 0 before version 1.2
     uint64_t stamp;
     uint64_t authority_number;
-    // If the request was derived from the job, definition_interface() of that version; otherwise zero. An
-    // agent may have shown the signer any version, so a runner denies the run if its own differs. 1.1 ignores
-    // this.
+    // definition_interface() or definition_pin() of the version that the request relies on, or zero. An agent
+    // may have shown the signer any version, so a runner denies the run if its own differs. 1.1 ignores this.
     struct hash interface;
     struct bytes parameters; // a set of the same signer, for this run and all later steps (parameters.h)
     // User that the command runs as, if the request overrides the job's arguments or environment. The signer

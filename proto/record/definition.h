@@ -470,5 +470,6 @@ struct hash definition_schedule(const struct definition *definition);
 // Returns a hash of the settings that determine what a run is given: triggers without due times, inputs,
 // upstream files and the pinned node. Run requests hold it, so its value must not change between releases.
 struct hash definition_interface(const struct definition *definition);
+struct hash definition_pin(const struct definition *definition); // the same for the pinned node alone
 
 #endif

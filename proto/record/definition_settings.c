@@ -297,9 +297,15 @@ struct hash definition_interface(const struct definition *definition)
                                    .files.takes_upstream = definition->files.takes_upstream};
     memcpy(interface.node, definition->node, sizeof interface.node);
     for (size_t i = 0; i < definition->trigger_count; i++) {
-        const enum definition_trigger_kind kind = definition->triggers[i].kind;
-        if (kind != DEFINITION_CRON && kind != DEFINITION_EVERY && kind != DEFINITION_AT)
-            triggers[interface.trigger_count++] = definition->triggers[i];
+        struct definition_trigger trigger = definition->triggers[i];
+        trigger.quiet_ms = trigger.throttle_ms = 0;
+        if (trigger.kind > DEFINITION_AT)
+            triggers[interface.trigger_count++] = trigger;
     }
     return definition_hash("katydid-interface-1", &interface);
+}
+
+struct hash definition_pin(const struct definition *definition)
+{
+    return hash_tagged("katydid-pin-1", bytes_of_text(definition->node));
 }

@@ -148,7 +148,7 @@ static int read_target(const char *text, struct session *session, struct run_opt
         request->targets = &storage->target;
         request->target_count = 1;
     } else {
-        request->interface = definition_interface(&session->view.signed_.definition);
+        request->interface = definition_pin(&session->view.signed_.definition);
     }
     return COMMAND_DONE;
 }

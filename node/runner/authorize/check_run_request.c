@@ -97,8 +97,8 @@ int check_task_arguments(struct check *check)
 
 static bool has_interface(const struct definition *definition, const struct hash *interface)
 {
-    const struct hash own = definition_interface(definition);
-    return hash_equal(&own, interface);
+    const struct hash own = definition_interface(definition), pin = definition_pin(definition);
+    return hash_equal(&own, interface) || hash_equal(&pin, interface);
 }
 
 int check_run_request(struct check *check)

@@ -22,12 +22,12 @@ class History(fleet_case.FleetCase):
     def test_a_worker_takes_its_commands_only_from_a_peer(self):
         one = self.fleet.first_node()
         worker = self.fleet.join("w", one, "--worker")
-        one.add("job", "--node", "w", "--daily", "02:00", "--not-after", "2026-01-01", "--", "true")
+        one.add("job", "--node", "w", "--cron", "0 2 29 2 *", "--", "true")
         one.run("run", "job", "--wait")
         one.stop()
         for command in ("set", "job", "--", "id"), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--"), ("run", "job", "--env", "A=b"):
             self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
-        backfill = worker.run("run", "job", "--from", "2025-06-01", "--until", "2025-06-02", status=fleet.FAILED)
+        backfill = worker.run("run", "job", "--from", "2024-02-28", "--until", "2024-03-02", status=fleet.FAILED)
         self.assertIn("only from a peer", " ".join(backfill.stderr.split()))
         worker.run("run", "job", status=None)
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")
@@ -63,6 +63,23 @@ class History(fleet_case.FleetCase):
         workers[1].stop()
         for path in pathlib.Path(workers[1].directory).glob("net/katydid.db*"):
             self.assertNotIn(b"marker-", path.read_bytes())
+
+    def test_a_worker_keeps_the_event_of_a_skipped_run_and_runs_a_request_after_an_edit(self):
+        one = self.fleet.first_node()
+        worker = self.fleet.join("w", one, "--worker")
+        one.add("job", "--node", "w", "--event", "go", "--", "true")
+        one.run("run", "job", "--data", "first", "--wait")
+        one.run("pause", "job")
+        fleet.wait_until(lambda: "paused" in worker.run("show", "job").stdout, 30, "the worker has the pause")
+        one.run("emit", "go", "--data", "marker")
+        fleet.wait_until(lambda: one.ended("job", "skipped"), 30, "the event is skipped")
+        one.run("resume", "job")
+        self.assertIn("marker", one.run("retry", "job", "--wait").stdout)
+        worker.stop()
+        one.run("run", "job", "--on", "w", "--data", "last", status=None)
+        one.run("set", "job", "--event", "other")
+        worker.start()
+        fleet.wait_until(lambda: len(one.ended("job", "ok")) == 3, 60, "the request has run")
 
     def test_conditions_and_streams_are_named(self):
         one = self.fleet.first_node()

@@ -72,6 +72,10 @@ class GroupAccess(fleet_case.FleetCase):
         self.colleague("add", "lab/a", *add)
         self.assertIn("mine", self.colleague("run", "lab/a", "--wait") + self.colleague("logs", "lab/a"))
         self.colleague("rm", "backup", status=fleet.FAILED)
+        self.colleague("add", "lab/b", "--after", "lab/a", "--user", "nobody", "--directory", "/", "--", "false")
+        self.colleague("run", "lab/a", "--chain", status=fleet.FAILED)
+        self.assertIn("retrying lab/b", self.colleague("retry", "lab/b", "--wait", status=fleet.FAILED))
+        self.colleague("rm", "lab/b")
 
         one.run("restart")
         passphrase = self.fleet.path("anna/passphrase")

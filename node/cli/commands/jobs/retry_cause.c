@@ -341,9 +341,9 @@ static int copy_result(struct repeat *repeat, struct upstream_run *upstream, con
     if (!found)
         return COMMAND_DONE;
     if (!found->is_proven && found->node)
-        print_notice(
-            "the result of %s is from %s, which that job no longer selects or the fleet no longer trusts",
-            name_short_job(upstream->job), found->node);
+        print_notice("%s has signed that result, but %s is gone or no longer selects it, or the node or the "
+                     "job's key is revoked",
+                     found->node, name_short_job(upstream->job));
     upstream->ended_ms = found->result.ended_ms;
     return copy_values(repeat, &found->result);
 }

@@ -224,9 +224,9 @@ static void move_causes_to_claims(struct runs *runs, struct ledger_writer *write
         if (writer->results[i].cause_record.size &&
             hides_cause(runs, writer->results[i].occurrence.job, &runs->self->id))
             writer->results[i].cause_record.size = 0;
-    for (size_t i = 0; i < writer->skip_count; i++)
+    for (size_t i = 0; i < writer->skip_count; i++) // a worker keeps it, because there may be no claim
         if (writer->skips[i].cause_record.size &&
-            hides_cause(runs, writer->skips[i].occurrence.job, &runs->self->id))
+            completions_may_reach_worker(runs->sources, writer->skips[i].occurrence.job))
             writer->skips[i].cause_record.size = 0;
 }
 
