@@ -181,6 +181,7 @@ void support_core_deinit(struct support_core *core)
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     views_deinit(&core->net.views);
+    view_sync_deinit(&core->net.view_sync);
     content_deinit(&core->ledger.contents);
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
