@@ -512,6 +512,13 @@ void client_keep(struct client *client)
     client->arena = (struct arena){0};
 }
 
+struct arena client_release_kept(struct client *client)
+{
+    const struct arena kept = client->kept;
+    client->kept = (struct arena){0};
+    return kept;
+}
+
 void client_notice_unreachable(const struct control_reply *end)
 {
     AUTO_FREE char *names = print_commas(end->unreachable, end->unreachable_count);

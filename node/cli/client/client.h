@@ -80,6 +80,8 @@ void client_expect(struct client *client);
 bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
 // Keeps the reply that client_next() returned last valid until the next client_send().
 void client_keep(struct client *client);
+// Hands the memory of the kept reply to the caller, so that the reply outlasts later requests.
+struct arena client_release_kept(struct client *client) WARN_UNUSED;
 // Returns true if the request succeeded, even if some nodes were unreachable. Prints nothing.
 bool client_has_answer(const struct client *client);
 // Returns the exit status that the agent sent; call it after client_next() returned false. Prints the agent's

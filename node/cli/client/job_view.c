@@ -66,8 +66,11 @@ int job_view_open_or_none(struct client *client, const struct trust *trust, cons
     if (is_found && strcmp(reply.is.job.job, job) != 0)
         return print_failure("the agent returned job %s instead of %s; do not trust it", reply.is.job.job,
                              job);
-    if (is_found)
-        return verify_reply(client, trust, &reply, ret_view);
+    if (is_found) {
+        const int status = verify_reply(client, trust, &reply, ret_view);
+        ret_view->arena = client_release_kept(client);
+        return status;
+    }
     if (client->end.exit_status == COMMAND_NOT_FOUND) {
         snprintf(ret_view->job, sizeof ret_view->job, "%s", job);
         return COMMAND_DONE;
@@ -166,6 +169,7 @@ void job_view_base(const struct signer *signer, const struct job_view *view, str
 void job_view_close(struct job_view *view)
 {
     trust_close_definition(&view->signed_);
+    arena_deinit(&view->arena);
     *view = (struct job_view){0};
 }
 

@@ -15,7 +15,8 @@
 struct job_view {
     char job[NAME_JOB_SIZE];         // "namespace/name"
     const struct control_job *row;   // the agent's unverified data, or NULL if there is no such job
-    struct control_reply reply;      // the reply that `row` points into; valid until the next request
+    struct control_reply reply;      // the reply that `row` points into
+    struct arena arena;              // owns the reply, unless the view is only being visited
     struct trust_definition signed_; // the verified definition, as signed by an operator
     // The counter that increases whenever a job of this name is created or deleted: an even number if the job
     // was deleted, 0 if it never existed
