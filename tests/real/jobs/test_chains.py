@@ -238,6 +238,15 @@ class OneNode(fleet_case.FleetCase):
                 self.node.run("retry", name, *(("--on", self.node.name) if spread else ()), "--wait")
                 self.assertIn("word", self.node.run("logs", name).stdout)
 
+    def test_retry_of_a_throttled_event_starts_no_run_without_it(self):
+        self.node.add("deploy", "--event", "push", "--throttle", "1h", "--", "true")
+        self.node.run("emit", "push", "--data", "first")
+        fleet.wait_until(lambda: self.node.ended("deploy", "ok"), 20, "the first event has run")
+        self.node.run("emit", "push", "--data", "second")
+        fleet.wait_until(lambda: self.node.ended("deploy", "skipped"), 20, "the second is dropped")
+        refusal = self.node.run("retry", "deploy", "--accept", "all", status=fleet.FAILED)
+        self.assertIn("`katydid run deploy --data DATA`", " ".join(refusal.stderr.split()))
+
     def test_retry_runs_a_join_that_was_given_up(self):
         self.node.stop()
         self.node.start("--store-size", "2M")  # of which 65 of these results take more than a join's share

@@ -498,8 +498,9 @@ int retry_cause_copy(struct repeat *repeat)
             repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
         return COMMAND_DONE;
     }
+    // The row of events that a throttle, rate or blackout has dropped is also known only by its time.
     const bool is_due_time = run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&
-                             run->root.time_ms == run->due_ms;
+                             run->root.time_ms == run->due_ms && (!trigger || trigger->kind <= DEFINITION_AT);
     if (is_due_time && !run->has_parameters) { // otherwise a backfill has signed them
         repeat->is_calendar = true;
         repeat->has_unproven_due = !retry_is_due_between(definition, run->due_ms - 1, run->due_ms);
