@@ -337,6 +337,13 @@ class Retry(fleet_case.FleetCase):
         self.assertRegex(self.node.run("retry", "job", status=fleet.FAILED).stderr, "(?s)marker.*--accept")
         self.node.run(*key, "retry", "job")
 
+    def test_arguments_that_were_taken_away_are_shown(self):
+        key = ("--operator", self.node.operator("bob", "--namespace", "main"))
+        self.node.add("job", "--", "false", "--dry-run")
+        self.node.run(*key, "run", "job", "--wait", "--", status=fleet.FAILED)
+        self.assertRegex(self.node.run("retry", "job", status=fleet.FAILED).stderr, "(?s)arguments none.*--accept")
+        self.assertIn("arguments none", self.node.run(*key, "retry", "job").stdout)
+
     def test_overrides_that_another_run_may_have_followed_need_confirmation(self):
         node, runs = self.node, {}
         for job in "due", "chain", "replaced":

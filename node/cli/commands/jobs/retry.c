@@ -361,6 +361,8 @@ static void print_request(const struct repeat *repeat)
         if (repeat->has_others_context || repeat->has_unproven_due ||
             text_starts_with(request->context[i], "KATYDID_MEMBER"))
             print_line("  variable  %s", request->context[i]);
+    if (request->has_arguments && !request->argument_count)
+        print_line(RETRY_NO_ARGUMENTS);
     for (size_t i = 0; i < request->argument_count; i++)
         print_line("  argument  %s", request->arguments[i]);
     for (size_t i = 0; i < request->variable_count; i++)

@@ -66,6 +66,7 @@ void retry_doubt_overrides(const struct repeat *repeat, struct hash first_job, u
 // Returns true if the agent may be passing off a run on named nodes as one that could run on any. That is so
 // if the job has no schedule for it, or if no signature shows a cause after the user's own run of that kind.
 bool retry_may_be_widened(const struct repeat *repeat);
+#define RETRY_NO_ARGUMENTS "  arguments none, in place of the job's own"
 // Appends a line for each argument, variable, file and list of the request, and for its data.
 void retry_describe(const struct run_request *request, struct buffer *out);
 // Shows the doubts and the whole request, and fails unless the user confirms it.

@@ -74,6 +74,8 @@ static void describe_content(const char *kind, struct content_ref content, struc
 
 void retry_describe(const struct run_request *request, struct buffer *out)
 {
+    if (request->has_arguments && !request->argument_count)
+        buffer_add_text(out, RETRY_NO_ARGUMENTS "\n");
     for (size_t i = 0; i < request->argument_count; i++)
         buffer_add_format(out, "  argument  %s\n", request->arguments[i]);
     for (size_t i = 0; i < request->variable_count; i++)
