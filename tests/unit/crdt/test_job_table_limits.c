@@ -271,11 +271,16 @@ static void a_revocation_that_may_be_undone_loses_no_last_record(void **state)
     assert_int_equal(support_table_add(&fx, &deletion), 0);
     for (uint64_t incarnation = 4; incarnation < 3 * TABLE_JOB_OLD_DELETE_COUNT_MAX; incarnation += 2)
         assert_int_equal(submit(support_delete(&fx, &fx.bob, "old", incarnation, 9)), 0);
-    table_prune(&fx.table, SUPPORT_WALL_MS + 100 * DAY);
+    assert_int_equal(submit(support_define(&fx, &fx.bob, "paused", 1, 1)), 0);
+    CLEANUP(support_record_deinit)
+    struct support_record pause = support_pause(&fx, &fx.alice, "paused", 1, 6);
+    assert_int_equal(support_table_add(&fx, &pause), 0);
     support_trust_entry(&fx.trust, support_revoke(SUPPORT_ALICE, support_stamp(10)), NULL);
-    table_recheck(&fx.table, &fx.trust.log);
+    table_recheck(&fx.table, &fx.trust.log); // before the first pruning, as on a node that has just started
+    table_prune(&fx.table, SUPPORT_WALL_MS + 100 * DAY);
     table_prune(&fx.table, SUPPORT_WALL_MS + 134 * DAY);
     assert_non_null(table_find_record(&fx.table, &deletion.id));
+    assert_non_null(table_find_record(&fx.table, &pause.id));
     table_prune(&fx.table, SUPPORT_WALL_MS + 136 * DAY);
     assert_null(table_find_record(&fx.table, &deletion.id));
 }
