@@ -135,6 +135,16 @@ const char *permission_find_foreign_source(const struct scope *scope, const stru
     return NULL;
 }
 
+bool permission_was_granted(const struct authority_log *log, const struct node_id *signer,
+                            const struct permission_request *request)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    const struct authority_log_grant *then =
+        operator_ ? authority_log_find_grant(operator_, request->authority_number) : NULL;
+    // A priority limit that was set later does not stop the job: the run queue lowers its priority.
+    return then && grant_covers(then, request) && scope_has_priority(&then->scope, request->priority);
+}
+
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request)
 {
@@ -143,10 +153,7 @@ enum permission permission_check(const struct authority_log *log, const struct n
         return PERMISSION_BEHIND;
     if (!operator_)
         return PERMISSION_UNKNOWN;
-    const struct authority_log_grant *then = authority_log_find_grant(operator_, request->authority_number);
-    // A priority limit that was set later does not stop the job: the run queue lowers its priority.
-    if (!then || !grant_covers(then, request) || !scope_has_priority(&then->scope, request->priority) ||
-        is_withdrawn(operator_, request))
+    if (!permission_was_granted(log, signer, request) || is_withdrawn(operator_, request))
         return PERMISSION_OUT_OF_SCOPE;
     if (operator_->is_revoked)
         return permission_of_revoked(log, signer, request->record, request->incarnation);

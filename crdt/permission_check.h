@@ -76,6 +76,9 @@ struct permission_request permission_for_request(const struct run_request *reque
 
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);
+// Returns true if the signer's grant at `authority_number` allowed the request, whatever has happened since.
+bool permission_was_granted(const struct authority_log *log, const struct node_id *signer,
+                            const struct permission_request *request);
 
 // Returns the signer's latest scope, even if the key is revoked, or NULL if the signer is not an operator.
 const struct scope *permission_find_scope(const struct authority_log *log, const struct node_id *signer);

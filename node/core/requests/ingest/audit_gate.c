@@ -277,7 +277,7 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
                       (const char *)command.data + at);
 }
 
-// Returns true if the operator's record is the run's cause, and a request is for that job and in scope.
+// Returns true if the operator's record is the run's cause, and a request is for that job and was in scope.
 static bool is_cause_of(const struct self *self, const struct envelope *envelope, const struct record_id *id,
                         const struct ledger_occurrence *run)
 {
@@ -291,10 +291,10 @@ static bool is_cause_of(const struct self *self, const struct envelope *envelope
     if (run_request_decode(envelope->body, &arena, &request))
         return false;
     name_join_job(request.namespace_name, request.name, job);
-    struct permission_request permission = permission_for_request(&request);
-    permission.record = &id->hash;
+    const struct permission_request permission = permission_for_request(&request);
     return strcmp(job, run->job) == 0 &&
-           permission_check(&self->authority, &envelope->signer, &permission) != PERMISSION_OUT_OF_SCOPE;
+           (request.authority_number > authority_log_get_head(&self->authority).number ||
+            permission_was_granted(&self->authority, &envelope->signer, &permission));
 }
 
 void audit_gate_on_cause(struct self *self, const struct ledger_occurrence *run, struct bytes record)

@@ -29,6 +29,21 @@ static void a_request_is_logged_only_with_a_run_that_it_has_caused(void **state)
         is_logged((struct ledger_occurrence){.job = "main/backup", .cause = request.id.hash}, &request));
 }
 
+static void a_request_is_logged_although_its_key_was_narrowed_since(void **state)
+{
+    (void)state;
+    CLEANUP(support_record_deinit)
+    struct support_record request = support_run_request(&core->keys, &core->keys.alice, "backup", 1);
+    struct scope other = support_scope_all();
+    other.namespaces = (const char *const[]){"lab"};
+    CLEANUP(buffer_deinit) struct buffer narrowing = {0};
+    uint64_t needed;
+    support_trust_entry(&core->keys.trust, support_operator(SUPPORT_ALICE, &other), &narrowing);
+    assert_int_equal(authority_log_add(&core->self.authority, buffer_view(&narrowing), &needed), 0);
+    assert_true(
+        is_logged((struct ledger_occurrence){.job = "main/backup", .cause = request.id.hash}, &request));
+}
+
 static size_t count_pulls(void)
 {
     struct audit_log *log = &core->ledger.audit;
@@ -57,6 +72,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(a_request_is_logged_only_with_a_run_that_it_has_caused),
+        SUPPORT_CORE_TEST(a_request_is_logged_although_its_key_was_narrowed_since),
         SUPPORT_CORE_TEST(history_asks_all_peers_once_one_has_returned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
