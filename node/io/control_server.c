@@ -178,6 +178,8 @@ static void submit_request(struct control_client *client, struct bytes message)
         client->is_watching = event.is.control.request.kind == CONTROL_WATCH;
         client->undrained_size = 0;
         event.is.control.request.guest = client->is_guest ? client->user : 0;
+        if (event.is.control.request.guest) // it could use up the share of any key
+            event.is.control.request.payer = (struct node_id){{0}};
         feed_event(client->server->feed, &event);
     }
 }

@@ -47,6 +47,7 @@
     FIELD(1200, BOOL, omits_later_rounds, NULL) /* than the one that has `run`, or than `at_ms` */ \
     FIELD(1, RANGE, kind, NULL, enum control_request_kind, CONTROL_STATUS, CONTROL_ERASE) \
     FIELD(1300, ROOT, root, NULL, 1301) /* CONTROL_CHAIN */ \
+    FIELD(1520, ID, payer, NULL, node_id) /* the operator key that the HTTP server has authenticated */ \
     FIELD(2, JOB, job, NULL) \
     FIELD(3, TEXT, run, NULL) /* a run id or a prefix of one, in hexadecimal, or "" */ \
     FIELD(4, BLOBS, records, NULL, record_count, CONTROL_RECORD_COUNT_MAX, LIMIT_RECORD_SIZE_MAX) \

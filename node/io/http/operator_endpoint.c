@@ -271,6 +271,7 @@ bool operator_read(struct operator_keys *keys, struct http_client *client, const
         return false;
     }
     *ret_call = (struct route_call){.route = &ROUTE, .only = namespaces};
-    buffer_add(&ret_call->request, request->body.data, request->body.size);
+    decoded.payer = node_id_of(&credential.key);
+    control_request_encode(&decoded, &ret_call->request);
     return true;
 }

@@ -27,6 +27,7 @@ static void answer_free(struct answer *answer)
         free((char *)(uintptr_t)answer->puts[i].text);
     free(answer->puts);
     free(answer->records);
+    buffer_deinit(&answer->request);
     buffer_deinit(&answer->cause_record);
     output_chain_deinit(&answer->output);
     free(answer->unreachable);
@@ -73,6 +74,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
 {
     struct answer *answer = base_alloc(1, sizeof *answer);
     answer->client = client;
+    answer->payer = request->payer;
     answer->began_ms = answers->self->now_ms;
     answer->kind = request->kind;
     snprintf(answer->job, sizeof answer->job, "%s", request->job);

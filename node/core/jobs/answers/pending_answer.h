@@ -42,7 +42,8 @@ enum answer_stage {
     ANSWER_LISTING,       // sending the job list, one batch per event loop step
     ANSWER_FOLDING,       // looking up the last run of a per-node job, or the failed batches
     ANSWER_PAGING,        // sorting and sending a page of runs, in batches
-    ANSWER_ADMITTING,     // waiting for the signer's share of time (state/time_share.h)
+    ANSWER_DEFERRED,      // not begun: waiting for the payer's share of time (state/time_share.h)
+    ANSWER_ADMITTING,     // waiting for the share of a record's signer
     ANSWER_STORING,       // waiting for records to be safely on disk
     ANSWER_DRAINING,      // waiting until this node neither owns nor runs any job
     ANSWER_REJOINING,     // waiting for a reply from the address that the user gave
@@ -251,6 +252,8 @@ struct answer {
     uint64_t ticket;          // In state STORING: the sequence number of the last disk write to wait for.
     struct control_put *puts; // owned; texts are owned copies
     size_t put_count;
+    struct node_id payer;  // see control_request.payer
+    struct buffer request; // in state DEFERRED: the encoded request
     struct bytes *records; // in state ADMITTING: those of the request, of which `put_count` are done; owned
     size_t record_count;
     struct buffer cause_record; // for a DATA request; `executor` has signed the outcome that holds it

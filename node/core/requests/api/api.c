@@ -86,6 +86,33 @@ static const struct {
     [CONTROL_COUNTS] = {api_counts, api_counts_more},
 };
 
+// Makes a restricted key pay for this step, in which it has had a request begun or continued.
+static void charge_step(struct api *api, const struct node_id *payer)
+{
+    if (!node_id_is_zero(payer) && share_key_is_restricted(&api->self->authority, payer))
+        time_share_add(api->self, payer, TIME_SHARE_STEP_UNITS);
+}
+
+static void begin_request(struct api *api, uint64_t client, const struct control_request *request)
+{
+    if ((size_t)request->kind < COUNT_OF(KINDS) && KINDS[request->kind].start)
+        KINDS[request->kind].start(api, client, request);
+    else
+        answer_last(api->answers, client, 1,
+                    "this agent version does not support the request; update the agent");
+}
+
+static void begin_deferred(struct api *api, struct answer *answer)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct control_request request;
+    const uint64_t client = answer->client;
+    const int outcome = control_request_decode(buffer_view(&answer->request), &arena, &request);
+    assert(outcome == 0);
+    answer_end(api->answers, answer);
+    begin_request(api, client, &request);
+}
+
 void api_request(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (!api->self->is_loaded) {
@@ -93,11 +120,17 @@ void api_request(struct api *api, uint64_t client, const struct control_request 
                     "this node is still loading its database; try again in a moment");
         return;
     }
-    if ((size_t)request->kind < COUNT_OF(KINDS) && KINDS[request->kind].start)
-        KINDS[request->kind].start(api, client, request);
-    else
-        answer_last(api->answers, client, 1,
-                    "this agent version does not support the request; update the agent");
+    const uint64_t until_ms = time_share_defer(api->self, &request->payer);
+    if (!until_ms) {
+        begin_request(api, client, request);
+        charge_step(api, &request->payer);
+        return;
+    }
+    struct answer *answer = answer_new(
+        api->answers, client, &(struct control_request){.job = "", .run = "", .payer = request->payer});
+    answer->stage = ANSWER_DEFERRED;
+    control_request_encode(request, &answer->request);
+    answer_continue_at(api->answers, answer, until_ms);
 }
 
 // Returns true if the row is one that the client asked for. This check is needed because peers send whole
@@ -206,6 +239,7 @@ void api_latest(struct api *api, uint64_t query, const struct message_health *la
 static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
+    charge_step(api, &answer->payer);
     if (answer->on_done) {
         answer->on_done(answer->context, answer);
         answer_end(api->answers, answer);
@@ -314,15 +348,22 @@ void api_continue_request(void *context, struct timeout *timer)
         [ANSWER_SETTLING] = api_status_ask,
         [ANSWER_METRICS_SEND] = api_metrics_list,
         [ANSWER_COUNTING] = continue_counting,
+        [ANSWER_DEFERRED] = begin_deferred,
         [ANSWER_ADMITTING] = api_put_more,
         [ANSWER_STORING] = end_if_disk_is_full,
     };
     struct api *api = context;
     struct answer *answer = CONTAINER_OF(timer, struct answer, timer);
-    if (answer->query && answer->stage != ANSWER_METRICS_QUERY)
-        answer_continue_at(api->answers, answer, api->self->now_ms + QUERY_WAIT_MS);
-    else if (MORE[answer->stage])
+    const struct node_id payer = answer->payer;
+    const uint64_t until_ms = answer->query && answer->stage != ANSWER_METRICS_QUERY
+                                  ? api->self->now_ms + QUERY_WAIT_MS
+                                  : time_share_defer(api->self, &payer);
+    if (until_ms) {
+        answer_continue_at(api->answers, answer, until_ms);
+    } else if (MORE[answer->stage]) {
         MORE[answer->stage](api, answer);
+        charge_step(api, &payer);
+    }
 }
 
 void api_settled(struct api *api)

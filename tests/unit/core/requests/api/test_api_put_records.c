@@ -273,6 +273,24 @@ static void costly_records_of_a_restricted_key_wait_for_its_share(void **state)
     assert_int_equal(outcome(reason), CONTROL_PUT_ADDED);
 }
 
+static void any_request_of_a_restricted_key_waits_for_its_share(void **state)
+{
+    (void)state;
+    const struct control_request read = {
+        .kind = CONTROL_SECRETS, .job = "", .run = "", .payer = node_id_of(&core->keys.bob.key)};
+    restrict_bob();
+    api_request(&core->api, CLIENT, &read);
+    assert_non_null(support_core_next(core, EFFECT_REPLY));
+    step(3000, 0); // 2 s beyond the burst
+    support_core_drain(core);
+    api_request(&core->api, CLIENT, &read);
+    step(0, 3900);
+    assert_null(support_core_next(core, EFFECT_REPLY));
+    step(0, 200);
+    assert_true(support_core_next(core, EFFECT_REPLY)->is.reply.last);
+    assert_int_equal(core->answers.count, 0);
+}
+
 static void forged_record_costs_its_key_no_time(void **state)
 {
     (void)state;
@@ -360,6 +378,7 @@ int main(void)
         SUPPORT_CORE_TEST(requests_are_refused_while_loading),
         SUPPORT_CORE_TEST(leaving_node_refuses_records),
         SUPPORT_CORE_TEST(costly_records_of_a_restricted_key_wait_for_its_share),
+        SUPPORT_CORE_TEST(any_request_of_a_restricted_key_waits_for_its_share),
         SUPPORT_CORE_TEST(forged_record_costs_its_key_no_time),
         SUPPORT_CORE_TEST(event_after_an_edit_takes_a_step_of_its_own),
         SUPPORT_CORE_TEST(restricted_key_has_a_share_of_the_waiting_runs_of_a_job),
