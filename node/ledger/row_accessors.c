@@ -220,6 +220,11 @@ bool row_decode(struct arena *arena, struct event_row *row)
     return true;
 }
 
+bool row_is_private(const struct event_row *row)
+{
+    return row->kind == EVENT_ROW_SKIP && row->is.skip.is_private;
+}
+
 struct bytes row_cause_record(const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_CLAIM)

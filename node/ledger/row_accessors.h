@@ -46,6 +46,7 @@ const char *row_job(const struct event_row *row);
 const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 struct bytes row_cause_record(const struct event_row *row); // of a claim, result or skip; may be empty
 struct bytes row_parameters(const struct event_row *row);   // likewise
+bool row_is_private(const struct event_row *row);           // see struct ledger_skip
 // Returns the root that a result or skip record passes downstream: that of its first run, if it has several.
 struct ledger_root row_root(const struct event_row *row);
 const struct ledger_round *row_round(const struct event_row *row); // of a claim, result or skip record

@@ -499,6 +499,7 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_BYTES(1271, struct ledger_skip, parameters, LIMIT_PARAMETER_SET_SIZE_MAX),
     CODEC_PART_OR_NONE(513, struct ledger_skip, root.round, &ledger_round_record),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
+    CODEC_ANY(1521, struct ledger_skip, is_private),
 };
 static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),
                                          .read = ledger_check_skip, .write = ledger_write_skip};

@@ -228,6 +228,9 @@ struct ledger_skip {
     const char *reason; // packed (proto/reason/reason.h)
     int64_t at_ms;
     struct bytes cause_record; // as in struct ledger_result
+    // A worker writes a skip record twice: without its cause, and with it in this copy, which no other worker
+    // gets and which has no effect on the schedule.
+    bool is_private;
 };
 
 // Record kind 0x44: states that all due times of a trigger up to a given time have been assigned to a node or

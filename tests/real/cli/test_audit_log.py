@@ -53,13 +53,36 @@ class History(fleet_case.FleetCase):
         fleet.wait_until(lambda: sorted(row["action"] for row in changes(one) if row["action"] in ("emit", "run")) == ["emit", "run"],
                          60, "both are listed, once")
 
+    def test_a_skipped_event_that_only_a_worker_had_is_listed_with_the_run_after_it(self):
+        one = self.fleet.first_node()
+        worker = self.fleet.join("w", one, "--worker")
+        one.add("up", "--node", "w", "--event", "go", "--", "true")
+        one.run("pause", "up")
+        one.add("down", "--node", "w", "--after", "up", "--outcome", "any", "--", "true")
+        fleet.wait_until(lambda: worker.run("show", "down", status=None).returncode == 0, 60, "the worker has the jobs")
+        one.stop()
+        worker.run("emit", "go", status=None)
+        fleet.wait_until(lambda: worker.ended("down", "ok"), 60, "the second job has run")
+        worker.stop()
+        store_files.execute(worker, "DELETE FROM record WHERE kind = 0x50")  # as its expiry would
+        one.start()
+        worker.start()
+        fleet.wait_until(lambda: [row for row in changes(one) if row["action"] == "emit"], 60, "the event is listed")
+
     def test_the_request_that_a_worker_logs_reaches_no_other_worker(self):
         one = self.fleet.first_node()
         workers = [self.fleet.join(name, one, "--worker") for name in ("w1", "w2")]
         one.add("up", "--node", "w1", "--event", "go", "--", "true")
-        one.add("down", "--node", "w2", "--after", "up", "--", "true")
+        one.add("down", "--node", "w2", "--after", "up", "--outcome", "any", "--", "true")
         one.run("run", "up", "--chain", "--data", "marker-data", "--", "marker-argument")
         self.assertIn("marker-data", one.run("why", "up", "--data").stdout)
+        one.run("pause", "up")
+        fleet.wait_until(lambda: workers[0].ask("show", "up")["paused"], 60, "the worker has the pause")
+        one.run("emit", "go", "--data", "marker-skipped")
+        fleet.wait_until(lambda: len(one.ended("down", "ok")) == 2, 60, "the skipped run has started the next job")
+        self.assertEqual(len(one.ended("up", "skipped")), 1)
+        one.run("resume", "up")
+        self.assertIn("marker-skipped", one.run("retry", "up", "--chain").stdout)
         workers[1].stop()
         for path in pathlib.Path(workers[1].directory).glob("net/katydid.db*"):
             self.assertNotIn(b"marker-", path.read_bytes())

@@ -186,6 +186,8 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
 void completions_resend(struct trigger_sources *sources, const struct event_row *row,
                         const struct node_id *nodes, size_t count)
 {
+    if (row_is_private(row))
+        return;
     const struct completions_item item = completions_item_of(row);
     AUTO_FREE struct node_id *holders = base_alloc(count + 1, sizeof *holders);
     size_t holder_count = 0;

@@ -517,7 +517,7 @@ struct completions_item completions_item_of(const struct event_row *row)
 
 static void add_run(struct trigger_sources *sources, const struct event_row *row, uint32_t position)
 {
-    if (row->kind == EVENT_ROW_SKIP && attempts_is_unowed(row->is.skip.reason))
+    if (row_is_private(row) || (row->kind == EVENT_ROW_SKIP && attempts_is_unowed(row->is.skip.reason)))
         return;
     struct completions_item fields = completions_item_of(row);
     fields.position = position;

@@ -69,7 +69,7 @@ static bool is_needed(const struct jobs *jobs, const struct node_id *worker, con
                       const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    if (!of)
+    if (!of || row_is_private(row))
         return false;
     const bool is_pinned = is_pinned_to(jobs, of->job, worker);
     if (row->kind == EVENT_ROW_SKIP)

@@ -175,7 +175,8 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
     uint64_t ticket = outbox_write(&runs->self->outbox, &write);
     verified_records_add(&runs->self->verified, buffer_view(&envelope));
     offer_to_replicas(runs, batch, &id.hash, buffer_view(&envelope));
-    notify_downstream(runs, batch, &id.hash, buffer_view(&envelope));
+    if (batch->kind != ENVELOPE_SKIP || !batch->items.skips->is_private)
+        notify_downstream(runs, batch, &id.hash, buffer_view(&envelope));
     return ticket;
 }
 
@@ -224,10 +225,27 @@ static void move_causes_to_claims(struct runs *runs, struct ledger_writer *write
         if (writer->results[i].cause_record.size &&
             hides_cause(runs, writer->results[i].occurrence.job, &runs->self->id))
             writer->results[i].cause_record.size = 0;
-    for (size_t i = 0; i < writer->skip_count; i++) // a worker keeps it, because there may be no claim
-        if (writer->skips[i].cause_record.size &&
-            completions_may_reach_worker(runs->sources, writer->skips[i].occurrence.job))
-            writer->skips[i].cause_record.size = 0;
+}
+
+// Takes the cause out of the skip records that a worker may get. They have no claim to hold it, so a worker
+// returns private copies, which the caller frees: `retry` needs the cause, and no peer may have logged it.
+static struct ledger_skip *hide_skipped_causes(struct runs *runs, struct ledger_writer *writer,
+                                               size_t *ret_count)
+{
+    struct ledger_skip *copies = NULL;
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < writer->skip_count; i++) {
+        struct ledger_skip *skip = &writer->skips[i];
+        if (!skip->cause_record.size || !hides_cause(runs, skip->occurrence.job, &runs->self->id))
+            continue;
+        if (fleet_is_worker(runs->jobs->fleet, &runs->self->id)) {
+            *APPEND(copies, count, capacity) = *skip;
+            copies[count - 1].is_private = true;
+        }
+        skip->cause_record.size = 0;
+    }
+    *ret_count = count;
+    return copies;
 }
 
 // Returns true if the claim is like those that the scheduler writes in blocks: for this node's first attempt
@@ -340,7 +358,10 @@ void ledger_flush(struct runs *runs)
     merge_claims(runs, writer);
     move_causes_to_claims(runs, writer);
     run_parameters_attach(runs->sources, writer);
+    size_t private_count;
+    AUTO_FREE struct ledger_skip *private_skips = hide_skipped_causes(runs, writer, &private_count);
     write_decisions(runs, writer, &ticket);
+    write_all(runs, ENVELOPE_SKIP, ROW_LIST(EVENT_ROW_SKIP, private_skips, private_count), &ticket);
     write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, writer->cursors, writer->cursor_count),
               &ticket);
     write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, writer->results, writer->result_count),

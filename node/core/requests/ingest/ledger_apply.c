@@ -516,6 +516,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     if (ingest->self->is_ready && row_occurrence(row) && ingest->ledger->audit.is_kept &&
         fleet_is_worker(ingest->fleet, &row->signer))
         audit_gate_on_cause(ingest->self, row_occurrence(row), row_cause_record(row));
+    if (row_is_private(row))
+        return;
     // Treat a record as our own only if it is being loaded from our disk. A peer may send back a record that
     // we wrote while our clock was wrong and have since withdrawn.
     bool is_from_disk = !ingest->self->is_ready && is_self(ingest, &row->signer);
