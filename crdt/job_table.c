@@ -204,7 +204,7 @@ static void remove_from_job(struct table *table, struct table_job *job, struct t
 // Returns the wall time from which a superseded record may be dropped, or INT64_MAX for any other.
 static int64_t old_ms(const struct table *table, const struct table_record *record)
 {
-    if (record->job && record->permission == PERMISSION_VOID) // a root key can undo the revocation
+    if (record->job && !table_record_counts(record)) // a root key can undo a revocation or narrowing
         return MAX_OF(table->voided_ms, stamp_wall_ms(record->stamp)) + TABLE_OLD_MS + 1;
     if (!record->job || record->is_live || (record->is_fallback && record->is_hidden) ||
         (record->kind == TABLE_RECORD_OUTLINE && record == table_job_outline(record->job)))
@@ -581,7 +581,7 @@ void table_recheck(struct table *table, const struct authority_log *log)
         if (permission == record->permission)
             continue;
         record->permission = (uint8_t)permission;
-        table->has_voided |= permission == PERMISSION_VOID;
+        table->has_voided |= !table_record_counts(record);
         if (record->job)
             mark_job(table, record->job);
         else

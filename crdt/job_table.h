@@ -50,7 +50,7 @@ struct table {
     uint64_t generation;        // incremented when the records in effect, or their permissions, change
     uint64_t secret_generation; // like `generation`, for secrets only
     int64_t pruned_ms;         // wall time of the last pruning; records that had expired by then are rejected
-    int64_t voided_ms;         // of the first pruning after a revocation last made a record void, or 0
+    int64_t voided_ms;         // of the first pruning after a record last became void, or 0
     bool has_voided;           // that pruning is yet to come
     int64_t prunable_ms;       // wall time before which no job has anything to prune
     struct table_job *pruning; // next job for table_prune() to examine, or NULL once it has examined all jobs

@@ -455,9 +455,8 @@ void table_job_mark_fallbacks(struct table_job *job)
     for (struct table_record *record = job->records; record; record = record->next) {
         record->is_fallback = table_job_is_last_good(record);
         record->is_hidden &= !record->is_live;
-        const bool is_void =
-            record->permission == PERMISSION_VOID && !table_record_is_pause_or_resume(record);
-        if (!(table_record_counts(record) || is_void) || record->kind == TABLE_RECORD_OUTLINE)
+        const bool is_void = !table_record_counts(record);
+        if (record->kind == TABLE_RECORD_OUTLINE || (is_void && table_record_is_pause_or_resume(record)))
             continue;
         if (table_record_is_pause_or_resume(record)) {
             record->is_fallback = record->incarnation == incarnation && incarnation < job->incarnation;

@@ -263,9 +263,8 @@ static void no_key_evicts_the_last_records_of_another(void **state)
     assert_true(hash_equal(&before, &after));
 }
 
-static void a_revocation_that_may_be_undone_loses_no_last_record(void **state)
+static void assert_loses_no_last_record(struct authority_entry voiding)
 {
-    (void)state;
     CLEANUP(support_record_deinit)
     struct support_record deletion = support_delete(&fx, &fx.alice, "old", 2, 5);
     assert_int_equal(support_table_add(&fx, &deletion), 0);
@@ -275,7 +274,7 @@ static void a_revocation_that_may_be_undone_loses_no_last_record(void **state)
     CLEANUP(support_record_deinit)
     struct support_record pause = support_pause(&fx, &fx.alice, "paused", 1, 6);
     assert_int_equal(support_table_add(&fx, &pause), 0);
-    support_trust_entry(&fx.trust, support_revoke(SUPPORT_ALICE, support_stamp(10)), NULL);
+    support_trust_entry(&fx.trust, voiding, NULL);
     table_recheck(&fx.table, &fx.trust.log); // before the first pruning, as on a node that has just started
     table_prune(&fx.table, SUPPORT_WALL_MS + 100 * DAY);
     table_prune(&fx.table, SUPPORT_WALL_MS + 134 * DAY);
@@ -283,6 +282,20 @@ static void a_revocation_that_may_be_undone_loses_no_last_record(void **state)
     assert_non_null(table_find_record(&fx.table, &pause.id));
     table_prune(&fx.table, SUPPORT_WALL_MS + 136 * DAY);
     assert_null(table_find_record(&fx.table, &deletion.id));
+}
+
+static void a_revocation_that_may_be_undone_loses_no_last_record(void **state)
+{
+    (void)state;
+    assert_loses_no_last_record(support_revoke(SUPPORT_ALICE, support_stamp(10)));
+}
+
+static void a_narrowing_that_may_be_undone_loses_no_last_record(void **state)
+{
+    (void)state;
+    struct scope other = support_scope_all();
+    other.namespaces = (const char *const[]){"lab"};
+    assert_loses_no_last_record(support_operator(SUPPORT_ALICE, &other));
 }
 
 static void the_last_good_version_outlasts_edits_age_and_a_full_share(void **state)
@@ -364,6 +377,7 @@ int main(void)
         TEST(earlier_pauses_do_not_slow_the_next),
         TEST(no_key_evicts_the_last_records_of_another),
         TEST(a_revocation_that_may_be_undone_loses_no_last_record),
+        TEST(a_narrowing_that_may_be_undone_loses_no_last_record),
         TEST(the_last_good_version_outlasts_edits_age_and_a_full_share),
         TEST(pauses_of_one_key_lock_no_other_out),
         TEST(a_small_one_off_job_counts_as_a_large_one),
