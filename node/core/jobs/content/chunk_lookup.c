@@ -305,7 +305,9 @@ bool chunk_lookup_on_reply(struct contents *contents, const struct node_id *from
         if (source->queue[at]->number == reply.number &&
             hash_equal(&source->queue[at]->chunk.hash, &reply.hash)) {
             accept_slice(contents, source, at, &reply);
-            break;
+            return true;
         }
+    if (fleet_is_worker(contents->jobs->fleet, from))
+        time_share_add(contents->self, from, 1);
     return true;
 }

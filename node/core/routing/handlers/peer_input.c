@@ -314,12 +314,11 @@ static bool is_out_of_time(struct core *core, const struct link *link)
     return is_from_worker(core, link) && time_share_defer(&core->self, &link->node);
 }
 
-// Like route_message(), at the sender's expense if it is a worker. Content costs it nothing, because this
-// node has asked for that.
+// Like route_message(), but a worker pays for the reply to a request, in the step that makes it.
 static bool route_charged(struct core *core, const struct link *link, uint8_t type, struct bytes body)
 {
-    if (is_from_worker(core, link) && type != MESSAGE_CHUNK)
-        time_share_add(&core->self, &link->node, is_request(type) ? TIME_SHARE_REQUEST_UNITS : 1);
+    if (is_from_worker(core, link) && is_request(type))
+        time_share_add(&core->self, &link->node, TIME_SHARE_REQUEST_UNITS);
     return route_message(core, &link->node, type, body);
 }
 
@@ -543,6 +542,8 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
+    if (is_from_worker(core, link) && type != MESSAGE_CHUNK) // content is free if this node has asked for it
+        time_share_add(&core->self, &link->node, 1);
     if (expulsion_bars(core, link)) { // by a record that came with the same input
         link->is_closing = true;
         return true;

@@ -4,6 +4,7 @@
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/transport/table_sync.h"
 #include "node/core/requests/ingest/ingest.h"
+#include "proto/peer/chunk_message.h"
 #include "proto/peer/gossip_packet.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
@@ -21,6 +22,7 @@ static struct {
     size_t want_counts[MODEST + 1], decode_count, rumor_count;
     uint64_t step;                     // of the peer, when it last served a request
     size_t step_count, step_count_max; // requests that it has served in that step, and in any
+    uint8_t slow_type;                 // each such message of the greedy worker takes the peer 1 s
 } seen;
 
 int __real_ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
@@ -31,6 +33,19 @@ void __real_table_record_definition(const struct table_record *record, struct ar
                                     struct definition *ret);
 void __wrap_table_record_definition(const struct table_record *record, struct arena *arena,
                                     struct definition *ret);
+bool __real_worker_may_send(struct fleet *fleet, const struct node_id *node, enum worker_traffic traffic,
+                            uint8_t type);
+bool __wrap_worker_may_send(struct fleet *fleet, const struct node_id *node, enum worker_traffic traffic,
+                            uint8_t type);
+
+bool __wrap_worker_may_send(struct fleet *fleet, const struct node_id *node, enum worker_traffic traffic,
+                            uint8_t type)
+{
+    if (seen.sim && traffic == WORKER_MESSAGE && type == seen.slow_type &&
+        node_id_equal(node, &seen.sim->nodes[GREEDY]->identity->id))
+        seen.sim->nodes[PEER]->busy_ms += 1000;
+    return __real_worker_may_send(fleet, node, traffic, type);
+}
 
 // Each of the greedy worker's requests takes the peer 10 ms.
 bool __wrap_sync_on_want(struct net *net, const struct node_id *from, struct bytes body)
@@ -110,6 +125,34 @@ static void costly_requests_of_a_worker_wait_for_its_share(void **state)
     assert_int_equal(count_problems(sim), 0);
     seen.sim = NULL;
     scenario_end(sim);
+}
+
+static void pings_and_unwanted_content_cost_a_worker_time(void **state)
+{
+    (void)state;
+    static const uint8_t TYPES[] = {MESSAGE_PATH, MESSAGE_CHUNK};
+    for (size_t i = 0; i < COUNT_OF(TYPES); i++) {
+        struct sim *sim = scenario_begin_with_workers(1, 1, 2, "2026-09-22 10:00:00");
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        if (TYPES[i] == MESSAGE_CHUNK)
+            chunk_message_encode(&(struct chunk_message){.number = 1, .job = "main/a", .hash = UNKNOWN},
+                                 &body);
+        else
+            buffer_add_u8(&body, MESSAGE_PATH_PING);
+        want(sim, GREEDY, 1); // opens the link
+        sim_run(sim, 1000);
+        memset(&seen, 0, sizeof seen);
+        seen.sim = sim;
+        seen.slow_type = TYPES[i];
+        for (size_t k = 0; k < 5; k++) {
+            assert_true(
+                sim_protocol_send(sim->nodes[GREEDY], sim->nodes[PEER], TYPES[i], buffer_view(&body)));
+            sim_run(sim, 100);
+        }
+        assert_int_equal(count_problems(sim), 1);
+        seen.sim = NULL;
+        scenario_end(sim);
+    }
 }
 
 static void costly_rumors_of_a_worker_get_no_more_than_its_share(void **state)
@@ -195,6 +238,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(costly_requests_of_a_worker_wait_for_its_share),
+        cmocka_unit_test(pings_and_unwanted_content_cost_a_worker_time),
         cmocka_unit_test(costly_rumors_of_a_worker_get_no_more_than_its_share),
         cmocka_unit_test(many_groups_cost_no_more_than_one),
         cmocka_unit_test(many_zones_cost_no_more_than_one),
