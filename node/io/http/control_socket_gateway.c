@@ -141,7 +141,9 @@ static void unshare_exchange(struct gateway_exchange *exchange)
 {
     while (exchange->client_count > 1) {
         const char *only = exchange->call.only;
-        struct route_call call = {.route = exchange->call.route, .only = only ? base_copy_text(only) : NULL};
+        struct route_call call = {.route = exchange->call.route,
+                                  .only = only ? base_copy_text(only) : NULL,
+                                  .share = exchange->call.share};
         buffer_add(&call.request, exchange->call.request.data, exchange->call.request.size);
         struct gateway_exchange *own = exchange_new(exchange->gateway, &call);
         own->is_private = true;
@@ -370,6 +372,19 @@ static bool is_in_flight(const struct gateway_exchange *exchange)
     return false;
 }
 
+// Returns false if the query is a restricted key's, and must leave the free slots to others.
+static bool fits_share(const struct gateway_exchange *exchange)
+{
+    size_t own_count = 0, restricted_count = 0;
+    if (node_id_is_zero(&exchange->call.share))
+        return true;
+    for (const struct gateway_exchange *one = exchange->gateway->exchanges; one; one = one->next) {
+        restricted_count += one->is_sent && !node_id_is_zero(&one->call.share);
+        own_count += one->is_sent && node_id_equal(&one->call.share, &exchange->call.share);
+    }
+    return own_count < GATEWAY_KEY_COUNT_MAX && restricted_count < GATEWAY_RESTRICTED_COUNT_MAX;
+}
+
 // Sends a queued query if a slot is free. Returns false if the rate limit is reached.
 static bool try_send(struct gateway_exchange *exchange, struct tally *tally)
 {
@@ -382,7 +397,7 @@ static bool try_send(struct gateway_exchange *exchange, struct tally *tally)
         return false;
     if (is_full && tally->stuck && now_ms(gateway) >= tally->stuck->stuck_ms + TICK_MS)
         http_drop(tally->stuck->clients[0]);
-    if (!is_full && !is_in_flight(exchange)) {
+    if (!is_full && !is_in_flight(exchange) && fits_share(exchange)) {
         tally->active_count += is_finite;
         send_query(exchange);
     }

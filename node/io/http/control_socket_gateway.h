@@ -16,6 +16,8 @@
 
 enum {
     GATEWAY_ACTIVE_COUNT_MAX = 12,
+    GATEWAY_KEY_COUNT_MAX = 2,        // of those, for one restricted key
+    GATEWAY_RESTRICTED_COUNT_MAX = 8, // and for all such keys
     // Limit on concurrent streaming responses; a stream that several clients share counts once
     GATEWAY_STREAM_COUNT_MAX = 16,
     GATEWAY_QUEUED_COUNT_MAX = 256,

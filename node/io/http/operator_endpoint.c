@@ -113,14 +113,13 @@ static bool is_authentic(struct operator_keys *keys, const struct credential *cr
                                                    credential->key.b) == 0;
 }
 
-static bool charge_key(struct operator_keys *keys, struct http_client *client, const struct public_key *key)
+static bool is_restricted_key(struct operator_keys *keys, const struct public_key *key)
 {
-    const struct node_id id = node_id_of(key);
     pthread_mutex_lock(&keys->mutex);
     const struct operator_key *found = FIND_BY(keys->items, keys->count, key, key);
     const bool is_restricted = !found || found->is_restricted;
     pthread_mutex_unlock(&keys->mutex);
-    return http_charge(client, &id, is_restricted);
+    return is_restricted;
 }
 
 bool operator_admit(struct operator_keys *keys, struct http_client *client,
@@ -145,7 +144,8 @@ bool operator_admit(struct operator_keys *keys, struct http_client *client,
                     "your clock and the node's differ by more than a minute; correct the clock first");
         return false;
     }
-    if (!charge_key(keys, client, &credential.key)) {
+    const struct node_id id = node_id_of(&credential.key);
+    if (!http_charge(client, &id, is_restricted_key(keys, &credential.key))) {
         http_refuse(client, 429, "this key has too many requests in progress; try again in a moment");
         return false;
     }
@@ -272,6 +272,8 @@ bool operator_read(struct operator_keys *keys, struct http_client *client, const
     }
     *ret_call = (struct route_call){.route = &ROUTE, .only = namespaces};
     decoded.payer = node_id_of(&credential.key);
+    if (is_restricted_key(keys, &credential.key))
+        ret_call->share = decoded.payer;
     control_request_encode(&decoded, &ret_call->request);
     return true;
 }

@@ -47,6 +47,7 @@ struct route_call {
     const struct route *route;
     struct buffer request; // owned; the encoded control request
     char *only;            // owned; the fields or, for an operator, the namespaces to send; NULL for all
+    struct node_id share;  // the restricted key that has signed the request, or zero
 };
 
 const struct route *route_at(size_t index); // returns NULL past the last route

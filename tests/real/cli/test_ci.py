@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import re
+import select
 import ssl
 import subprocess
 import time
@@ -90,7 +91,7 @@ class Remote(Outside):
     def send_signed(self, kind, age_s=0, sent_kind=None, **replaced):
         return self.fetch_signed(control.field(1, kind), age_s, sent_kind and control.field(1, sent_kind), **replaced).status
 
-    def fetch_signed(self, body, age_s=0, sent=None, **replaced):
+    def sign(self, body, age_s=0, **replaced):
         """Signs a request as docs/design/protocol.md describes."""
         def tagged(tag, data):
             return hashlib.blake2b(tag + b"\0" + data, digest_size=32).digest()
@@ -100,7 +101,10 @@ class Remote(Outside):
         head += tagged(b"katydid-request-body-1", body)
         import nacl.signing
         signature = nacl.signing.SigningKey(seed).sign(tagged(b"katydid-request-1", fleet_id + head)).signature
-        headers = {"Authorization": f"Katydid {(head + signature).hex()}", "Host": "jobs.example.org"}
+        return f"Katydid {(head + signature).hex()}"
+
+    def fetch_signed(self, body, age_s=0, sent=None, **replaced):
+        headers = {"Authorization": self.sign(body, age_s, **replaced), "Host": "jobs.example.org"}
         return self.api.fetch("/v1/operator", sent or body, headers)
 
     @needs.module("nacl")
@@ -116,6 +120,23 @@ class Remote(Outside):
         self.assertEqual(count_leaks(), 0)
         self.key = self.node.operator("tester", "--namespace", "lab", "--action", "pause")
         self.assertGreater(count_leaks(), 3)
+
+    @needs.module("nacl")
+    def test_the_slow_readers_of_a_key_leave_room_for_others(self):
+        jobs, names, limit = 5, 14, 16
+        self.node.add("large", "--shell", "true #" + "x" * 30000)
+        listing = control.field(1, jobs) + control.field(names, b"main/large") * 512
+        connections = [self.enterContext(self.api.connect()) for _ in range(12)]
+        for number, connection in enumerate(connections, 1):
+            body = listing + control.field(limit, number)  # equal requests would share one answer
+            connection.sendall(f"POST /v1/operator HTTP/1.1\r\nHost: {self.api.address}\r\nAuthorization: {self.sign(body)}\r\n"
+                               f"Content-Length: {len(body)}\r\n\r\n".encode() + body)
+
+        def count_served():
+            return len(select.select(connections, [], [], 0)[0])
+        fleet.wait_until(lambda: count_served() >= 2, 30, "answers have begun")
+        self.assertEqual(self.api.fetch("/healthz").status, 200)
+        self.assertLess(count_served(), len(connections))
 
     @needs.module("nacl")
     def test_the_unfinished_uploads_of_a_key_leave_room_for_others(self):
