@@ -576,7 +576,7 @@ void core_step(struct core *core, const struct event *event)
     core->self.effort = (struct effort){.is_brief = event->kind != EVENT_DEADLINE && has_leftover_work(core)};
     core->self.now_ms = event->now_ms;
     core->self.boottime_ns = event->boottime_ns;
-    time_share_settle(&core->self, event->busy_ms);
+    time_share_settle(&core->self, event->busy_us);
     clock_advance(&core->ingest, event->wall_ms);
     if (core->self.is_booted)
         fleet_advance(core, event->gap_ms);

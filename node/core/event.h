@@ -176,7 +176,7 @@ struct event {
     int64_t wall_ms;      // Unix time; may jump
     uint64_t boottime_ns; // monotonic time, including time spent suspended
     uint64_t gap_ms;      // how long the event loop overslept because it was stopped or suspended
-    uint64_t busy_ms;     // how long the previous event took, with its effects
+    uint64_t busy_us;     // how long the previous event took, with its effects
     union {
         struct event_boot boot;
         struct {

@@ -79,7 +79,7 @@ struct daemon {
     uv_signal_t terminate, restart;
     struct gap gap;
     uint64_t cpu_ns, cpu_sampled_ms; // CPU time of this thread, and when it was sampled
-    uint64_t busy_ms;                // duration of the last event
+    uint64_t busy_us;                // duration of the last event
     struct interfaces interfaces;
     struct listen_result listen;
     struct reason listen_problems; // as last reported
@@ -191,12 +191,12 @@ static void handle_event(struct feed *feed, struct event *event)
     event->gap_ms += gap_wake(&daemon->gap, event->boottime_ns);
     const uint64_t suspended_ms = gap_suspended_ms(&daemon->gap, event->now_ms, event->boottime_ns);
     event->gap_ms = MAX_OF(event->gap_ms, suspended_ms);
-    event->busy_ms = daemon->busy_ms;
+    event->busy_us = daemon->busy_us;
     core_step(daemon->core, event);
     crash_log_on_progress();
     while (core_next_effect(daemon->core, &effect))
         perform(daemon, &effect);
-    daemon->busy_ms = clock_now_ms() - event->now_ms;
+    daemon->busy_us = (clock_boottime_ns() - event->boottime_ns) / 1000;
     runner_peer_on_progress(&daemon->runner, event->now_ms);
     sample_cpu_time(daemon);
 }

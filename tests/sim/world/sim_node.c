@@ -272,7 +272,7 @@ void sim_node_step(struct sim_node *node, struct event *event)
     event->wall_ms = sim_node_wall_ms(node);
     event->boottime_ns = sim_node_boottime_ns(node);
     event->gap_ms = node->gap_ms;
-    event->busy_ms = node->busy_ms;
+    event->busy_us = node->busy_ms * 1000;
     node->gap_ms = node->busy_ms = 0;
     sim->step_count++;
     node->step_count++;

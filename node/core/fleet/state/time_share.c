@@ -32,11 +32,11 @@ static void forget_rested(struct self *self)
     shares->count = kept;
 }
 
-void time_share_settle(struct self *self, uint64_t busy_ms)
+void time_share_settle(struct self *self, uint64_t busy_us)
 {
     struct time_shares *shares = &self->time_shares;
     const struct share_accounts *units = &shares->units;
-    const uint64_t cost_us = MIN_OF(busy_ms, (uint64_t)STEP_MS_MAX) * 1000 * COST_FACTOR;
+    const uint64_t cost_us = MIN_OF(busy_us, (uint64_t)STEP_MS_MAX * 1000) * COST_FACTOR;
     uint64_t total = 0;
     for (size_t i = 0; cost_us && i < units->count; i++)
         total += units->items[i].used.count;

@@ -36,7 +36,7 @@ struct time_shares {                     // a zeroed struct is empty
 
 void time_share_deinit(struct time_shares *shares);
 // Divides the duration of the previous step among its senders. Call first in each step.
-void time_share_settle(struct self *self, uint64_t busy_ms);
+void time_share_settle(struct self *self, uint64_t busy_us);
 // Makes `sender`, which must be authenticated, pay for the current step.
 void time_share_add(struct self *self, const struct node_id *sender, uint64_t units);
 // Returns 0 if the sender's input may be handled now. Otherwise returns the monotonic time until which it

@@ -247,7 +247,7 @@ static void restrict_bob(void)
 static void step(uint64_t busy_ms, int64_t after_ms)
 {
     support_core_advance(core, after_ms);
-    time_share_settle(&core->self, busy_ms);
+    time_share_settle(&core->self, busy_ms * 1000);
     support_core_run_timers(core);
     flush_writes();
 }
