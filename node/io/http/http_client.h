@@ -26,9 +26,10 @@ struct http_client {
     llhttp_t parser;
     enum http_state state;
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
-    bool ends_by_close; // the response is streamed in HTTP/1.0, which has no chunks
-    bool is_paused;     // its socket is not read
-    bool is_postponed;  // its request is complete, and will be served again
+    bool is_authenticated; // the current request; `is_trusted` lasts as long as the connection
+    bool ends_by_close;    // the response is streamed in HTTP/1.0, which has no chunks
+    bool is_paused;        // its socket is not read
+    bool is_postponed;     // its request is complete, and will be served again
     bool has_limited_share;
     size_t charge_count;  // the connections for which this one counts in that share
     struct node_id share; // of the last http_charge(), or zero

@@ -107,7 +107,7 @@ void http_trust(struct http_client *client)
 {
     if (!client->is_trusted)
         uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){HTTP_KERNEL_TRUSTED_SIZE});
-    client->is_trusted = true;
+    client->is_trusted = client->is_authenticated = true;
 }
 
 // ---- writing ----
@@ -376,7 +376,8 @@ static void credit_upload(struct http_client *client, uint64_t earned_ms)
 static bool allows_body(struct http_client *client, uint64_t size)
 {
     struct http *http = client->http;
-    const bool is_too_large = size > (client->is_trusted ? http->body_size_max - client->body_usage : 0);
+    const bool is_too_large =
+        size > (client->is_authenticated ? http->body_size_max - client->body_usage : 0);
     if (!is_too_large && (http->refuse_body || http->bodies_size + size <= http->bodies_size_max))
         return true;
     if (http->refuse_body) {
@@ -491,6 +492,7 @@ static void begin_request(struct http_client *client)
     client->parser.data = client;
     client->deadline_ms = MIN_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
     client->has_begun = true;
+    client->is_authenticated = false;
     client->framing_size = 0;
 }
 

@@ -124,7 +124,7 @@ void http_postpone(struct http_client *client);
 void http_serve_postponed(struct http *http);
 
 void http_watch(struct http_client *client, struct http_watcher *watcher);
-void http_trust(struct http_client *client); // marks the client as authenticated
+void http_trust(struct http_client *client); // the client is authenticated; this request may have a body
 struct node_id;
 // Charges the connection to `share`. Returns false only if the share `is_limited`, and already holds as many
 // connections as the limited shares leave free: half for the first, a quarter for the next. A server that is

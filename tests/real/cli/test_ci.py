@@ -1,6 +1,8 @@
 # test_ci.py - job files in a pipeline: `check`, the JSON Schema, drift, and `apply --url` from outside the fleet.
+import contextlib
 import glob
 import hashlib
+import http.client
 import json
 import os
 import pathlib
@@ -154,6 +156,16 @@ class Remote(Outside):
             answers.append(connection.recv(12)[-3:])
         self.assertEqual((answers[0], answers[-1]), (b"100", b"429"))
         self.apply(JOBS)
+
+    @needs.module("nacl")
+    def test_a_signed_request_lets_no_later_one_reserve_memory(self):
+        body = control.field(1, control.STATUS)
+        with contextlib.closing(http.client.HTTPConnection(self.api.host, self.api.port)) as connection:
+            connection.request("POST", "/v1/operator", body, {"Authorization": self.sign(body)})
+            with connection.getresponse() as answer:
+                self.assertEqual((answer.status, bool(answer.read()), answer.will_close), (200, True, False))
+            connection.request("GET", "/healthz", headers={"Content-Length": "262144", "Expect": "100-continue"})
+            self.assertEqual(connection.sock.recv(12)[-3:], b"413")
 
     def test_refusals(self):
         members, logs = 2, 8
