@@ -26,6 +26,11 @@ void sim_protocol_dial(struct sim_node *node, const struct sim_node *to)
     (void)!links_dial(&node->core->net, &to->identity->id);
 }
 
+void sim_protocol_recall(struct sim_node *node, const struct sim_node *to)
+{
+    links_recall(&node->core->net, &to->identity->id);
+}
+
 uint64_t sim_protocol_open_relayed(struct sim_node *node, const struct sim_node *to,
                                    const struct sim_node *via)
 {

@@ -29,6 +29,7 @@ struct sim_protocol_hop sim_protocol_hop(const struct net *net, const struct nod
 bool sim_protocol_send(struct sim_node *node, const struct sim_node *to, enum message_type type,
                        struct bytes body);
 void sim_protocol_dial(struct sim_node *node, const struct sim_node *to);
+void sim_protocol_recall(struct sim_node *node, const struct sim_node *to); // delivers its authority log
 // Opens a link through a relay, and returns the node's number for it.
 uint64_t sim_protocol_open_relayed(struct sim_node *node, const struct sim_node *to,
                                    const struct sim_node *via);

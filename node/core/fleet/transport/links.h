@@ -57,6 +57,7 @@ struct link {
     bool is_shared;   // the link has carried something else than queries of this node and their replies
     bool is_test, has_passed; // the link only tests whether the node can be dialled (reachability.h)
     enum link_errand errand;
+    struct node_id payer; // the caller of LINK_RECALL if it is a worker or expelled, otherwise zero
     size_t proof_size;    // bytes that have arrived for LINK_IDENTIFY or LINK_RECALL
     size_t refused_count; // entries of LINK_RECALL that the log did not take
     uint64_t opened_ms, used_ms;

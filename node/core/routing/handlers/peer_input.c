@@ -311,7 +311,7 @@ static bool is_from_worker(const struct core *core, const struct link *link)
 
 static bool is_out_of_time(struct core *core, const struct link *link)
 {
-    return is_from_worker(core, link) && time_share_defer(&core->self, &link->node);
+    return time_share_defer(&core->self, is_from_worker(core, link) ? &link->node : &link->payer);
 }
 
 // Like route_message(), but a worker pays for the reply to a request, in the step that makes it.
@@ -520,6 +520,8 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
     }
     if (!node || !link_hello_verify(&caller, stream_hash(&link->stream), &node->key))
         return false;
+    if (link->errand == LINK_RECALL && (node->is_revoked || fleet_is_worker(&core->fleet, &node->id)))
+        link->payer = node->id;
     if (link->errand == LINK_RECALL)
         return true; // the link stays within the limits of a handshake
     if (node->is_revoked) {
@@ -623,10 +625,15 @@ static void read_frames(struct core *core, struct link *link)
 {
     const uint64_t id = link->id;
     struct stream_event event;
-    for (;;) {
+    for (bool is_charged = false;;) {
         set_paused(core, link, stream_input_size(&link->stream) && is_out_of_time(core, link));
         if (link->is_paused || !stream_next(&link->stream, &event))
             return;
+        // Once a step, so that an honest recall, which is short, never has to pause
+        if (!is_charged && !node_id_is_zero(&link->payer)) {
+            time_share_add(&core->self, &link->payer, 1);
+            is_charged = true;
+        }
         link->is_reading = true;
         bool stays_open = handle_event(core, link, &event);
         link->is_reading = false;

@@ -23,6 +23,7 @@ static struct {
     uint64_t step;                     // of the peer, when it last served a request
     size_t step_count, step_count_max; // requests that it has served in that step, and in any
     uint8_t slow_type;                 // each such message of the greedy worker takes the peer 1 s
+    bool is_recalling;                 // each list of authority entries takes the peer 1 s
 } seen;
 
 int __real_ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
@@ -45,6 +46,16 @@ bool __wrap_worker_may_send(struct fleet *fleet, const struct node_id *node, enu
         node_id_equal(node, &seen.sim->nodes[GREEDY]->identity->id))
         seen.sim->nodes[PEER]->busy_ms += 1000;
     return __real_worker_may_send(fleet, node, traffic, type);
+}
+
+size_t __real_ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max);
+size_t __wrap_ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max);
+
+size_t __wrap_ingest_peer_authority(struct ingest *ingest, struct bytes payload, size_t refused_max)
+{
+    if (seen.sim && seen.is_recalling)
+        seen.sim->nodes[PEER]->busy_ms += 1000;
+    return __real_ingest_peer_authority(ingest, payload, refused_max);
 }
 
 // Each of the greedy worker's requests takes the peer 10 ms.
@@ -155,6 +166,22 @@ static void pings_and_unwanted_content_cost_a_worker_time(void **state)
     }
 }
 
+static void recalls_cost_a_worker_time(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, 2, "2026-09-22 10:00:00");
+    memset(&seen, 0, sizeof seen);
+    seen.sim = sim;
+    seen.is_recalling = true;
+    for (size_t i = 0; i < 5; i++) {
+        sim_protocol_recall(sim->nodes[GREEDY], sim->nodes[PEER]);
+        sim_run(sim, 200);
+    }
+    assert_int_equal(count_problems(sim), 1);
+    seen.sim = NULL;
+    scenario_end(sim);
+}
+
 static void costly_rumors_of_a_worker_get_no_more_than_its_share(void **state)
 {
     (void)state;
@@ -239,6 +266,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(costly_requests_of_a_worker_wait_for_its_share),
         cmocka_unit_test(pings_and_unwanted_content_cost_a_worker_time),
+        cmocka_unit_test(recalls_cost_a_worker_time),
         cmocka_unit_test(costly_rumors_of_a_worker_get_no_more_than_its_share),
         cmocka_unit_test(many_groups_cost_no_more_than_one),
         cmocka_unit_test(many_zones_cost_no_more_than_one),
