@@ -56,6 +56,20 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     return true;
 }
 
+// The agent must get the request that was signed, with its signer as the payer whatever the body names.
+static void assert_forwarded(struct bytes forwarded)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer expected = {0};
+    const struct envelope_signer signer = support_signer(&trust.fleet, SUPPORT_ALICE);
+    struct control_request request;
+    const int outcome = control_request_decode(sent.body, &arena, &request);
+    assert(outcome == 0);
+    request.payer = node_id_of(&signer.key);
+    control_request_encode(&request, &expected);
+    assert(bytes_equal(forwarded, buffer_view(&expected)));
+}
+
 static void serve(struct http *http, struct http_client *client, const struct http_request *request)
 {
     static const struct webhook_endpoint ENDPOINT = {.fields = "header:X-Event,ref"};
@@ -71,7 +85,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
             .budget = &(struct work_budget){.step_count = WEBHOOK_STEP_COUNT_MAX}};
         webhook_respond(client, webhook_read(&ENDPOINT, &input, &report));
     } else if (operator_read(&keys, client, request, &call)) {
-        assert(bytes_equal(buffer_view(&call.request), sent.body));
+        assert_forwarded(buffer_view(&call.request));
         http_respond(client, &(struct http_head){200, "text/plain", NULL}, bytes_of_text(""));
     }
     buffer_deinit(&report.data);
