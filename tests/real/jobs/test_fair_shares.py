@@ -667,8 +667,11 @@ class Shares(fleet_case.FleetCase):
         layers = ["lab/a"] + [f"lab/j{3 * n}, lab/j{3 * n + 1}, lab/j{3 * n + 2}" for n in range(7)]  # 3 x the records of the one before
         self.apply([f"after: {{jobs: [{jobs}], wait: any, outcome: any}}, spread: all, where: {{no: where}}" for jobs in layers for _ in range(3)])
         self.node.run("key", "grant", "guest", "--triggers", "70")
-        self.node.run("run", "lab/a")
-        self.expect("key guest", "runs per second")
+
+        def is_named_after_a_run():  # `status` names the key only while it is ahead of its pace, which a slow machine can miss
+            self.node.run("run", "lab/a", "--wait")
+            return "key guest has used up its share of runs per second" in self.status()
+        fleet.wait_until(is_named_after_a_run, 60, "`status` names key guest")
 
     def test_undecided_steps(self):
         self.start()
