@@ -37,10 +37,12 @@ struct tcp_stream {
     uint64_t deadline_ms; // timeout in the states CONNECTING and FINISHING
     unsigned read_count;  // full reads in a row
     size_t unread_size;   // bytes sent since the last EVENT_STREAM_DRAINED
+    size_t queued_count;  // writes that have had to wait, and are not complete
 };
 
 struct stream_write {
     uv_write_t request;
+    bool is_queued;
     uint8_t data[];
 };
 
@@ -364,7 +366,9 @@ static void notify_drained(struct tcp_stream *stream)
 static void on_written(uv_write_t *request, int status)
 {
     struct tcp_stream *stream = request->handle->data;
-    free(CONTAINER_OF(request, struct stream_write, request));
+    struct stream_write *write = CONTAINER_OF(request, struct stream_write, request);
+    stream->queued_count -= write->is_queued;
+    free(write);
     if (is_dropped(stream))
         return;
     if (status < 0) {
@@ -393,7 +397,8 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
     if (!stream || stream->state == FINISHING || uv_is_active((uv_handle_t *)&stream->idle))
         return;
     uv_stream_t *handle = (uv_stream_t *)&stream->handle;
-    if (uv_stream_get_write_queue_size(handle) > TCP_QUEUE_SIZE_MAX) {
+    const size_t queued_size = uv_stream_get_write_queue_size(handle);
+    if (queued_size > TCP_QUEUE_SIZE_MAX || stream->queued_count >= TCP_QUEUE_COUNT_MAX) {
         uv_idle_start(&stream->idle, fail_later);
         return;
     }
@@ -402,11 +407,14 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
         uv_timer_start(&stream->pacing_timer, pace, TCP_PACING_MS, TCP_PACING_MS);
     stream->unread_size += data.size;
     struct stream_write *write = base_resize(NULL, 1, sizeof *write + data.size);
+    write->is_queued = queued_size > 0;
     memcpy(write->data, data.data, data.size);
     uv_buf_t part = uv_buf_init((char *)write->data, (unsigned)data.size);
     if (uv_write(&write->request, handle, &part, 1, on_written)) {
         free(write);
         uv_idle_start(&stream->idle, fail_later);
+    } else {
+        stream->queued_count += write->is_queued;
     }
 }
 

@@ -17,6 +17,8 @@ enum {
     // Maximum number of listeners. Closed ones count too, because their array entries are not reused.
     TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX,
     TCP_QUEUE_SIZE_MAX = 4 * 1024 * 1024, // a write behind more unsent data closes the stream
+    TCP_QUEUE_COUNT_MAX =
+        32 * 1024, // so does one behind more writes, which take 200 bytes each beyond their data
     // Only a backstop, because the core pings or closes an idle link sooner (transport/link_monitor.h)
     TCP_KEEP_ALIVE_S = 240,
     TCP_UNANSWERED_MS = 10000, // TCP_USER_TIMEOUT: data unacknowledged this long breaks the stream

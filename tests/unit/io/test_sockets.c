@@ -241,6 +241,24 @@ static size_t count_queued(void)
     return total;
 }
 
+static void small_writes_that_wait_are_limited_in_number(void **state)
+{
+    (void)state;
+    static const uint8_t data[LIMIT_STREAM_FRAME_SIZE_MAX];
+    tcp_start(&tcp);
+    int client = connect_client();
+    support_feed_run(&feed, EVENT_STREAM_OPENED, 1);
+    const uint64_t id = number_of(EVENT_STREAM_OPENED, 0);
+    while (count_queued() == 0) // fill the kernel's send buffer
+        tcp_send(&tcp, id, bytes_of(data, sizeof data));
+    const size_t queued_size = count_queued();
+    for (size_t i = 0; i < 2 * TCP_QUEUE_COUNT_MAX; i++) // such as pongs
+        tcp_send(&tcp, id, bytes_of(data, 1));
+    assert_in_range(count_queued() - queued_size, TCP_QUEUE_COUNT_MAX - 1, TCP_QUEUE_COUNT_MAX);
+    support_feed_run(&feed, EVENT_STREAM_CLOSED, 1);
+    close(client);
+}
+
 static void close_times_out_if_peer_does_not_read(void **state)
 {
     (void)state;
@@ -324,6 +342,7 @@ int main(void)
         TEST(early_connection_is_accepted_after_start),
         TEST(incoming_limit_leaves_slots_for_outgoing),
         TEST(a_peer_that_does_not_read_is_cut_off),
+        TEST(small_writes_that_wait_are_limited_in_number),
         TEST(close_times_out_if_peer_does_not_read),
         TEST(an_address_in_use_is_an_error),
         TEST(ipv6_works_if_available),
