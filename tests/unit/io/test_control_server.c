@@ -371,6 +371,34 @@ static void other_user_is_refused(void **state)
     assert_int_equal(server.refused, 1);
 }
 
+static void a_group_member_cannot_name_a_payer(void **state)
+{
+    (void)state;
+    if (getuid() != 0) {
+        print_message("needs root\n");
+        skip();
+    }
+    const struct control_request request = {.kind = CONTROL_JOBS, .job = "", .run = "", .payer = {{7}}};
+    CLEANUP(buffer_deinit) struct buffer message = {0}, frame = {0};
+    control_request_encode(&request, &message);
+    buffer_add_blob(&frame, buffer_view(&message));
+    server.has_guests = true;
+    assert_int_equal(chmod(directory, 0711), 0);
+    const uid_t users[] = {0, 65534};
+    int clients[COUNT_OF(users)];
+    for (size_t i = 0; i < COUNT_OF(users); i++) {
+        assert_int_equal(seteuid(users[i]), 0);
+        clients[i] = connect_client();
+        assert_int_equal(seteuid(0), 0);
+        assert_int_equal(write(clients[i], frame.data, frame.size), (ssize_t)frame.size);
+        support_feed_run(&feed, EVENT_CONTROL, i + 1);
+        assert_int_equal(feed.events[i].is.control.request.guest, users[i]);
+        assert_int_equal(feed.events[i].is.control.request.payer.b[0], users[i] ? 0 : 7);
+    }
+    for (size_t i = 0; i < COUNT_OF(users); i++)
+        close(clients[i]);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -388,6 +416,7 @@ int main(void)
         TEST(stalled_subscriber_is_dropped_early),
         TEST(clients_over_the_limit_are_refused),
         TEST(other_user_is_refused),
+        TEST(a_group_member_cannot_name_a_payer),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
