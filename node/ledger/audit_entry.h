@@ -16,7 +16,9 @@
 #include "proto/base/name_validation.h"
 #include "proto/record/signed_envelope.h"
 
-#define AUDIT_META           "audit" // while this metadata key is set, the store keeps the log
+#define AUDIT_META "audit" // while this metadata key is set, the store keeps the log
+// The metadata key of the Unix time in ms, in decimal, up to which an erasure or a restore has left a gap
+#define AUDIT_GAP_META       "audit-erased"
 #define AUDIT_KEEP_MS        (366LL * 24 * 3600 * 1000)
 #define AUDIT_KEEP_EVENTS_MS (31LL * 24 * 3600 * 1000)
 

@@ -23,6 +23,10 @@ enum archive_kind {
     ARCHIVE_RECORD,
     ARCHIVE_MEMBER, // the id of a node that had not left the fleet at backup time
     ARCHIVE_CHANGE, // an entry of the audit log
+    // The Unix time in ms (u64) at which the next ARCHIVE_CHANGE reached the fleet. 1.1.0 writes none.
+    ARCHIVE_ARRIVAL,
+    // The Unix time in ms (u64) up to which changes may be missing, or 0. Without it, any may be.
+    ARCHIVE_CHANGES_GAP,
 };
 
 struct archive_writer {

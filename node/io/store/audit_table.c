@@ -6,9 +6,8 @@
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/audit_entry.h"
 
-#define ERASED_META "audit-erased"
-#define GAPS        "SELECT CAST(share || key AS BLOB) FROM audit_gap"
-#define KEPT        " FROM meta WHERE key = '" AUDIT_META "'"
+#define GAPS "SELECT CAST(share || key AS BLOB) FROM audit_gap"
+#define KEPT " FROM meta WHERE key = '" AUDIT_META "'"
 // While this key exists, the log may lack the rows of `record` up to its value.
 #define UNCOPIED_META "audit-uncopied"
 #define UNCOPIED      " FROM meta WHERE key = '" UNCOPIED_META "'"
@@ -238,7 +237,7 @@ static int erase(struct database *database)
     const int outcome =
         database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap; DELETE" UNCOPIED);
     return outcome ? outcome
-                   : database_run(database, "INSERT OR REPLACE INTO meta VALUES ('" ERASED_META "', ?1)",
+                   : database_run(database, "INSERT OR REPLACE INTO meta VALUES ('" AUDIT_GAP_META "', ?1)",
                                   SQL_VALUES(SQL_NUMBER(database->wall_ms)));
 }
 
@@ -440,7 +439,8 @@ static int list_gaps(struct result_set *set, const struct effect_query *query)
     int64_t lost_ms = 0;
     const int outcome = database_number(
         set->database,
-        "SELECT max(lost_at, ifnull((SELECT value FROM meta WHERE key = '" ERASED_META "'), 0)) FROM state",
+        "SELECT max(lost_at, ifnull((SELECT CAST(value AS INTEGER) FROM meta WHERE key = '" AUDIT_GAP_META
+        "'), 0)) FROM state",
         NULL, &lost_ms);
     const struct audit_gap loss = {.last = audit_key_at(stamp_of_wall_ms(lost_ms))};
     if (lost_ms)

@@ -356,9 +356,10 @@ static json_t *report_gaps(const struct listing *listing)
         json_array_append_new(
             gaps, json_pack("{s:s?, s:s, s:o}", "by", name, "what", what, "until", document_time(until_ms)));
         if (is_loss)
-            print_notice("this node lost data or became a worker at %s; earlier changes may be missing, "
-                         "unless another peer had them",
-                         time_of(until_ms).text);
+            print_notice(
+                "this node lost data, became a worker or was restored; changes up to %s may be missing, "
+                "unless another peer had them",
+                time_of(until_ms).text);
         else
             print_notice(
                 "this node had no space to keep %s's %s up to %s; a peer with a larger disk may have them",

@@ -217,20 +217,47 @@ static int add_history(struct backup *backup)
     return COMMAND_DONE;
 }
 
+static void add_time(struct backup *backup, enum archive_kind kind, int64_t wall_ms)
+{
+    uint8_t item[sizeof wall_ms];
+    bytes_store((uint64_t)wall_ms, item, sizeof item);
+    archive_add(&backup->writer, kind, bytes_of(item, sizeof item));
+}
+
+static int find_last_gap(struct backup *backup, int64_t *ret_ms)
+{
+    CLEANUP(change_list_deinit)
+    struct change_list list = {&backup->session, .subject = "", .is_by_arrival = true};
+    RETURN_IF_ERROR(change_list_refresh(&list));
+    *ret_ms = 0;
+    for (struct reader gaps = reader_of(buffer_view(&list.gaps)); reader_has_more(&gaps);) {
+        struct audit_gap gap;
+        reader_copy(&gaps, &gap, sizeof gap);
+        *ret_ms = MAX_OF(*ret_ms, stamp_wall_ms(audit_key_stamp(&gap.last)));
+    }
+    return COMMAND_DONE;
+}
+
 // Holds one page of the audit log in memory at a time.
 static int add_changes(struct backup *backup)
 {
-    for (struct audit_key cursor = {{0}};;) {
-        CLEANUP(change_list_deinit)
-        struct change_list page = {&backup->session, .subject = "", .cursor = cursor};
+    int64_t gap_ms;
+    RETURN_IF_ERROR(find_last_gap(backup, &gap_ms));
+    for (struct change_list next = {&backup->session, .subject = "", .is_by_arrival = true};
+         !next.is_complete;) {
+        CLEANUP(change_list_deinit) struct change_list page = next;
         const struct change *first;
         RETURN_IF_ERROR(change_list_get(&page, 0, &first));
-        for (size_t i = 0; i < page.count; i++)
+        for (size_t i = 0; i < page.count; i++) {
+            add_time(backup, ARCHIVE_ARRIVAL, page.items[i]->arrived_ms);
             archive_add(&backup->writer, ARCHIVE_CHANGE, page.items[i]->entry.envelope.raw);
-        if (page.is_complete)
-            return COMMAND_DONE;
-        cursor = page.cursor;
+        }
+        next.is_complete = page.is_complete;
+        next.cursor = page.cursor;
+        next.cursor_ms = page.cursor_ms;
     }
+    add_time(backup, ARCHIVE_CHANGES_GAP, gap_ms);
+    return COMMAND_DONE;
 }
 
 // ---- the backup file ----

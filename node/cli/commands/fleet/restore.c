@@ -348,19 +348,41 @@ static void pack_history(struct restoring *restoring)
         (void)pack_ledger(restoring, record);
 }
 
+static int64_t read_time_ms(struct bytes item)
+{
+    struct reader reader = reader_of(item);
+    const uint64_t wall_ms = reader_u64(&reader);
+    return (int64_t)MIN_OF(wall_ms, (uint64_t)LIMIT_WALL_MS_MAX);
+}
+
+static void pack_number(struct node_setup_records *records, const char *key, int64_t number)
+{
+    const struct print_text digits = print_format("%lld", (long long)number);
+    arena_allow(&records->arena, sizeof digits.text);
+    *APPEND(records->writes, records->count, records->capacity) = (struct effect_write){
+        .kind = EFFECT_WRITE_META,
+        .key = key,
+        .value = bytes_of_text(arena_text(&records->arena, bytes_of_text(digits.text)))};
+}
+
+// An entry keeps its time of arrival, because by the signer's own date it could expire at once.
 static void pack_changes(struct restoring *restoring)
 {
     struct node_setup_records *records = &restoring->records;
-    *APPEND(records->writes, records->count, records->capacity) =
-        (struct effect_write){.kind = EFFECT_WRITE_META, .key = AUDIT_META, .value = bytes_of_text("1")};
+    const struct bytes gap = find_item(&restoring->archive, ARCHIVE_CHANGES_GAP);
+    pack_number(records, AUDIT_META, 1);
+    pack_number(records, AUDIT_GAP_META, gap.size ? read_time_ms(gap) : restoring->made_ms);
+    int64_t arrived_ms = 0;
     for (size_t i = 0; i < restoring->archive.count; i++) {
         CLEANUP(buffer_deinit) struct buffer scratch = {0};
         const struct archive_item *item = &restoring->archive.items[i];
         struct audit_entry entry;
+        if (item->kind == ARCHIVE_ARRIVAL)
+            arrived_ms = read_time_ms(item->bytes);
         if (item->kind == ARCHIVE_CHANGE && audit_entry_read(item->bytes, &scratch, &entry) &&
             audit_entry_verify(&entry, &restoring->session.trust.log))
-            *APPEND(records->writes, records->count, records->capacity) =
-                (struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = item->bytes};
+            *APPEND(records->writes, records->count, records->capacity) = (struct effect_write){
+                .kind = EFFECT_WRITE_AUDIT, .stamp = stamp_of_wall_ms(arrived_ms), .envelope = item->bytes};
     }
 }
 
@@ -378,9 +400,9 @@ static int save(struct restoring *restoring, const struct agent_dir *dir)
 {
     const struct node_setup_fleet state = {&restoring->session.trust.log, &restoring->session.directory};
     RETURN_IF_ERROR(save_key(restoring));
+    pack_changes(restoring); // first, or the table's records would be logged as having arrived now
     pack_table(restoring);
     pack_history(restoring);
-    pack_changes(restoring);
     return node_setup_save_member(dir, &state, &restoring->node, &restoring->records, (struct bytes){0});
 }
 
