@@ -88,6 +88,7 @@ static int sync_clock(struct client *client, struct signer *signer)
         return print_failure(
             "the agent's clock is %s %s this command's clock, so nothing was signed; correct the clock first",
             print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
+    signer->store_size_bytes = reply.is.status.storage_max_bytes;
     stamp_seen(&signer->stamps, reply.is.status.stamp);
     // An edit must be dated after the runs that the agent has seen, even if this command's clock is behind.
     stamp_seen(&signer->stamps, stamp_of_wall_ms(reply.is.status.wall_ms));

@@ -19,6 +19,7 @@ struct signer {
     struct envelope_signer key;      // wiped by sign_close
     struct stamp_clock stamps;
     uint64_t authority_number;
+    uint64_t store_size_bytes; // the agent's --store-size; 0 after sign_open_with()
     const struct authority_log_operator *operator_;
     bool is_sealed;
     char default_user[NAME_SIZE]; // for jobs that name no user; may be empty

@@ -273,6 +273,41 @@ class History(fleet_case.FleetCase):
         one.run("key", "revoke", "ann")
         self.assertNotIn("used up", one.run("status", status=None).stdout)
 
+    def test_one_adoption_cannot_fill_the_share_of_the_adopter(self):
+        one = self.fleet.node("one")
+        one.init()
+        one.start("--store-size", "4M")
+        self.fleet.join("two", one).stop()
+        guest = ("--operator", one.operator("guest", "--namespace", "lab"))
+        padding = ": " + "x" * 25000
+        for number in range(16):
+            one.add(f"lab/j{number:02}", *guest, "--shell", padding)
+        for number in range(10):
+            one.run(*guest, "submit", *fleet.USER, "--batch", "lab/b", "--node", "two", "--each-line", "-", "--", "echo", padding, stdin="task")
+        counts = []
+        for _ in range(2):
+            result = one.ask("key", "revoke", "guest", "--adopt", "--accept", "all", "--force", status=fleet.FAILED)
+            counts.append((len(result["jobs"]), len(result["not_adopted"])))
+        self.assertEqual(counts, [(6, 11), (6, 5)])
+        answer = one.run("key", "revoke", "guest", "--adopt", "--accept", "all", status=fleet.FAILED)
+        self.assertIn("repeat", answer.stderr)
+        self.assertIn(sum(change["action"] == "submit" and change["by"] != "guest" for change in changes(one, "--limit", "99")), (1, 2))
+
+    def test_a_large_batch_is_adopted_in_parts(self):
+        one = self.fleet.node("one")
+        one.init()
+        one.start("--store-size", "4M")
+        two = self.fleet.join("two", one)
+        two.stop()
+        guest, witness = ("--operator", one.operator("guest", "--namespace", "lab")), self.fleet.path("witness")
+        one.run(*guest, "submit", *fleet.USER, "--batch", "lab/b", "--node", "two", "--each-line", "-", "--shell", f'echo "${{1%% *}}" >> {witness}',
+                stdin="".join(f"{number} {'x' * 4000}\n" for number in range(50)))
+        for status in fleet.FAILED, 0:
+            one.run("key", "revoke", "guest", "--adopt", "--accept", "all", "--force", status=status)
+        two.start()
+        one.run("wait", "lab/b", status=None)
+        self.assertEqual(sorted(map(int, pathlib.Path(witness).read_text().split())), list(range(50)))
+
     @suite.slow
     def test_peers_of_1_1_0_cause_no_duplicates(self):
         one = self.fleet.first_node(binary=released.binary("1.1.0"))
@@ -316,16 +351,30 @@ class History(fleet_case.FleetCase):
         fleet.wait_until(lambda: one.status()["changes_dropped"], 60, "status knows of the gap")
         self.assertIn("a year of changes", one.run("status").stdout)
         listed = one.ask("history", "old")
-        expected = [change["record"] for change in listed["changes"]]
-        self.assertEqual((len(expected), len(listed["gaps"])), (11, 1))
+        self.assertEqual((len(listed["changes"]), len(listed["gaps"])), (11, 1))
         file, phrase = self.fleet.path("backup"), self.fleet.path("phrase")
         pathlib.Path(phrase).write_text("a long passphrase")
         one.run("backup", file, "--history", "--passphrase-file", phrase)
         one.stop()
         new.run("init", "--from", file, "--passphrase-file", phrase)
         new.start()
-        self.assertEqual([change["record"] for change in changes(new, "old", "--since", "1h")], expected)
+        restored = new.ask("history", "old")
+        self.assertEqual((restored["changes"], len(restored["gaps"])), (listed["changes"], 1))
         new.run("revert", "old", "v9")
+
+    def test_a_restored_history_says_whether_it_is_complete(self):
+        one, phrase = self.fleet.first_node(), self.fleet.path("phrase")
+        pathlib.Path(phrase).write_text("a long passphrase")
+        one.add("old", "--", "true")
+        one.run("backup", self.fleet.path("whole"), "--passphrase-file", phrase, "--history")
+        one.run("backup", self.fleet.path("bare"), "--passphrase-file", phrase)
+        one.stop()
+        for name, gap_count in ("whole", 0), ("bare", 1):
+            new = self.fleet.node(name + "-new")
+            new.run("init", "--from", self.fleet.path(name), "--passphrase-file", phrase)
+            new.start()
+            self.assertEqual(len(new.ask("history")["gaps"]), gap_count, name)
+            new.stop()
 
     @suite.nightly
     def test_it_begins_with_all_jobs_of_1_0_and_notes_a_loss(self):

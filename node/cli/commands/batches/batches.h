@@ -11,12 +11,18 @@ int batches_retry(const struct command_line *line); // `retry BATCH --failed`
 // Implements `pause`, `resume`, `cancel` and `set` for batches. `until_ms` is the end of a pause, or 0.
 int batches_change(const struct command_line *line, enum task_change_kind kind, int64_t until_ms);
 
+enum {
+    BATCHES_RECORD_OVERHEAD_BYTES = 1024
+}; // at most what the audit log stores for a chunk, beyond its body
+
 struct batches_orphans { // the tasks of a batch that the revocation of their key has left undone
     struct node_id key;
-    bool adopts;       // submit them again, with the caller's key
-    bool was_revoked;  // the key was revoked before this command, so its tasks are doubted (sign_gate.h)
-    uint64_t until_ms; // monotonic time up to which an adoption waits for running tasks to stop
-    size_t count;      // set by batches_adopt()
+    bool adopts;        // submit them again, with the caller's key
+    bool was_revoked;   // the key was revoked before this command, so its tasks are doubted (sign_gate.h)
+    uint64_t until_ms;  // monotonic time up to which an adoption waits for running tasks to stop
+    int64_t room_bytes; // tasks are adopted while this is positive; their chunks are subtracted
+    size_t count;       // of such tasks; set by batches_adopt(), like the next
+    bool has_rest;      // some of them were left for lack of room
 };
 int batches_adopt(const struct command_line *line, const char *batch, struct batches_orphans *orphans);
 

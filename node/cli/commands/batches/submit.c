@@ -552,6 +552,23 @@ static const struct control_batch_task *keep_orphans(struct batch_view *view, co
     return busy;
 }
 
+// Reduces the view to the first tasks, for which there is room.
+static void keep_fitting(struct batch_view *view, struct batches_orphans *orphans)
+{
+    const struct trust_definition *last = NULL;
+    size_t kept = 0;
+    for (; kept < view->task_count; kept++) {
+        const struct trust_definition *chunk = find_chunk(view, &view->tasks[kept]);
+        if (chunk != last && orphans->room_bytes <= 0)
+            break;
+        orphans->room_bytes -=
+            chunk == last ? 0 : (int64_t)(chunk->body.size + BATCHES_RECORD_OVERHEAD_BYTES);
+        last = chunk;
+    }
+    orphans->has_rest = kept < view->task_count;
+    view->task_count = kept;
+}
+
 // A revocation voids the run requests of the old chunks, so a new signature could not keep those going.
 int batches_adopt(const struct command_line *line, const char *batch, struct batches_orphans *orphans)
 {
@@ -581,6 +598,9 @@ int batches_adopt(const struct command_line *line, const char *batch, struct bat
             return print_failure("batch %s is not adopted: the key's reduced permissions had stopped it",
                                  name_short_job(batch));
     }
+    keep_fitting(view, orphans);
+    if (!view->task_count)
+        return COMMAND_DONE;
     submission.trusts_author = !orphans->was_revoked;
     RETURN_IF_ERROR(resubmit(&submission, &orphans->key));
     return attachments_replicate(&submission.attachments, &submission.session.client);

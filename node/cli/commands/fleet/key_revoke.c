@@ -5,6 +5,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/root_keys.h"
+#include "crdt/scope_match.h"
 #include "crdt/table_record.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
@@ -22,7 +23,13 @@
 
 // ---- selecting the key ----
 
-enum { ADOPTION_MS = 10000 }; // longest delay of the revocation for the sake of --adopt
+enum {
+    ADOPTION_MS = 10000, // longest delay of the revocation for the sake of --adopt
+    // What is adopted counts towards the user's share of the audit log. So one command takes over this part
+    // of
+    // --store-size from a restricted key, which is half of what a share has left when `status` warns.
+    ADOPTION_STORE_PARTS = 32,
+};
 
 struct adoption { // where the report names what a record adopts
     json_t *names;
@@ -53,7 +60,9 @@ struct revoking {
     struct buffer entries;      // owned; the signed revocation, as a batch of records
     struct adoption *adoptions; // owned; one for each record of the session
     size_t adoption_count, adoption_capacity;
-    size_t put_count; // adoptions that the agent has accepted or refused
+    size_t put_count;   // adoptions that the agent has accepted or refused
+    int64_t room_bytes; // adopting goes on while this is positive
+    bool has_rest;      // something was left for lack of room
 };
 
 // Selects which of two unranked root keys to revoke: the one that does not sign the revocation.
@@ -103,12 +112,19 @@ static int select_key(const struct command_line *line, struct revoking *revoking
 
 // ---- the operator's jobs ----
 
-// Returns the buffer for a record that adopts the job or secret at `index` of `names`.
-static struct buffer *add_adoption(struct revoking *revoking, json_t *names, size_t index)
+// Takes ownership of a record that adopts the job or secret that will be appended to `names`.
+static void add_adoption(struct revoking *revoking, json_t *names, struct buffer record)
 {
     *APPEND(revoking->adoptions, revoking->adoption_count, revoking->adoption_capacity) =
-        (struct adoption){names, index};
-    return session_add(&revoking->session);
+        (struct adoption){names, json_array_size(names)};
+    revoking->room_bytes -= (int64_t)record.size;
+    *session_add(&revoking->session) = record;
+}
+
+static bool claim_room(struct revoking *revoking)
+{
+    revoking->has_rest |= revoking->room_bytes <= 0;
+    return revoking->room_bytes > 0;
 }
 
 // `--adopt` vouches for a key that this command revokes. One that was revoked before may have been stolen.
@@ -156,7 +172,7 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
         revoking->has_refusal = true;
         return COMMAND_FAILED;
     }
-    *add_adoption(revoking, revoking->jobs, json_array_size(revoking->jobs)) = record;
+    add_adoption(revoking, revoking->jobs, record);
     return COMMAND_DONE;
 }
 
@@ -177,7 +193,7 @@ static int visit_job(void *context, const struct job_view *view)
     const struct scope *scope = permission_find_scope(&revoking->session.trust.log, &revoking->id);
     const bool is_left = revoking->adopts && (!permission_is_in_scope(scope, &request) ||
                                               job_view_check_supported(view) != COMMAND_DONE ||
-                                              adopt(revoking, view) != COMMAND_DONE);
+                                              !claim_room(revoking) || adopt(revoking, view) != COMMAND_DONE);
     json_array_append_new(is_left ? revoking->not_adopted : revoking->jobs,
                           document_text(name_short_job(view->job)));
     return COMMAND_DONE;
@@ -202,7 +218,7 @@ static int adopt_secret(struct revoking *revoking, struct table_job *entry)
             continue;
         struct buffer record = {0};
         RETURN_IF_ERROR(sign_secret(&revoking->session.signer, &secret, &record));
-        *add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets)) = record;
+        add_adoption(revoking, revoking->secrets, record);
     }
     return COMMAND_DONE;
 }
@@ -241,7 +257,7 @@ static int collect_secrets(struct revoking *revoking)
             continue;
         }
         struct gate_origin origin = secrets_origin(session, entry);
-        if (revoking->adopts && !prepare_origin(revoking, &origin))
+        if (revoking->adopts && (!claim_room(revoking) || !prepare_origin(revoking, &origin)))
             continue;
         if (revoking->adopts &&
             (gate_pass(&session->signer, &origin, (struct bytes){0}) || adopt_secret(revoking, entry))) {
@@ -260,6 +276,10 @@ static int open_adopter(const struct command_line *line, struct revoking *revoki
     if (node_id_equal(&session->signer.operator_->id, &revoking->id))
         return print_failure("--adopt signs with your own key, which is the one being revoked; choose "
                              "another with --operator FILE");
+    const struct scope *scope = permission_find_scope(&session->trust.log, &revoking->id);
+    const uint64_t size_bytes = session->signer.store_size_bytes;
+    const bool is_limited = size_bytes && !(scope && scope_is_unrestricted(scope));
+    revoking->room_bytes = is_limited ? (int64_t)(size_bytes / ADOPTION_STORE_PARTS) : INT64_MAX;
     return COMMAND_DONE;
 }
 
@@ -372,10 +392,13 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
     struct batches_orphans orphans = {.key = revoking->id,
                                       .adopts = revoking->adopts,
                                       .was_revoked = was_revoked(revoking),
-                                      .until_ms = clock_now_ms() + TASK_STOP_MS};
+                                      .until_ms = clock_now_ms() + TASK_STOP_MS,
+                                      .room_bytes = revoking->room_bytes};
     for (void *at = json_object_iter(batches); at; at = json_object_iter_next(batches, at)) {
         const char *batch = json_object_iter_key(at);
-        const bool has_failed = batches_adopt(line, batch, &orphans) != COMMAND_DONE;
+        orphans.has_rest = false;
+        const bool has_failed = batches_adopt(line, batch, &orphans) != COMMAND_DONE || orphans.has_rest;
+        revoking->has_rest |= orphans.has_rest;
         revoking->has_refusal |= has_failed && orphans.adopts;
         if (has_failed || orphans.count)
             json_array_append_new(has_failed && revoking->adopts ? revoking->not_adopted : revoking->batches,
@@ -504,6 +527,10 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         put_adopted(revoking);
     }
     is_complete &= collect_one_off(line, revoking);
+    revoking->has_refusal |= revoking->has_rest;
+    if (revoking->has_rest)
+        print_notice("not all of the key's work is adopted, because it could fill your share of the history "
+                     "of changes; remove what is not needed, and repeat this command to adopt more");
     json_object_set_new(revoking->result, "name", json_string(revoking->name));
     json_object_set_new(revoking->result, "id", document_hex(&revoking->id, sizeof revoking->id));
     RESULT_SHOW(json_incref(revoking->result), print_revoked(revoking));
