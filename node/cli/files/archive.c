@@ -409,49 +409,98 @@ static bool is_private_key(int fd)
            (text_starts_with(head, "katydid-key 1\nrole ") || text_starts_with(head, AGENT_KEYS_TAG));
 }
 
-static bool put_file(struct packer *packer, const struct item *item, int fd, const struct stat *before)
+struct open_file {
+    const struct item *item;
+    int fd;
+    const struct stat *before; // its status before it was read
+    uint64_t size;             // to be stored
+    bool has_holes;
+};
+
+// Sets `*ret_is_at_end` if the file has no further byte.
+static bool put_contents(struct packer *packer, const struct open_file *file, bool *ret_is_at_end)
 {
-    const uint64_t length = (uint64_t)before->st_size;
-    if (packer->source->refuses_keys && !item->is_named && is_private_key(fd))
-        return refuse(
-            packer, item->path,
-            "is a private key, which the job and the peers could read; leave its folder out with --exclude");
-    if (packer->source->is_globs && length > CONTENT_SIZE_MAX - packer->source->sparse_bytes &&
-        is_sparse(packer, fd, length))
-        return omit(packer, item->path, TOO_SPARSE);
-    const uint64_t end = choose_size(packer->source, length);
-    const bool has_holes = is_sparse(packer, fd, end);
+    const uint64_t end = file->size;
     struct stat after;
-    bool is_at_end;
     uint64_t at = 0;
-    packer->source->needs_trees |= has_holes;
-    packer->source->sparse_bytes += has_holes ? end : 0;
-    if (!put_header(packer, has_holes ? TYPE_SPARSE : TYPE_FILE, before->st_mode, bytes_of_text(item->name),
-                    end))
-        return false;
     do { // asking for one more byte finds the end without another call
-        const uint64_t start = has_holes ? archive_skip_zeros(fd, at, end) : at;
-        const ssize_t got =
-            pread(fd, packer->block, (size_t)MIN_OF(end - start + 1, (uint64_t)BLOCK_SIZE), (off_t)start);
+        const uint64_t start = file->has_holes ? archive_skip_zeros(file->fd, at, end) : at;
+        const ssize_t got = pread(file->fd, packer->block,
+                                  (size_t)MIN_OF(end - start + 1, (uint64_t)BLOCK_SIZE), (off_t)start);
         if (got <= 0 && start < end)
-            return refuse(packer, item->path,
-                          got || fstat(fd, &after) != 0  ? strerror(errno)
-                          : is_unchanged(before, &after) ? GENERATED
-                                                         : CHANGED);
+            return refuse(packer, file->item->path,
+                          got || fstat(file->fd, &after) != 0  ? strerror(errno)
+                          : is_unchanged(file->before, &after) ? GENERATED
+                                                               : CHANGED);
         size_t size = (size_t)MIN_OF(end - start, (uint64_t)got);
-        is_at_end = got == (ssize_t)size;
-        if ((has_holes && !put_extent(packer, start - at, &size)) ||
+        *ret_is_at_end = got == (ssize_t)size;
+        if ((file->has_holes && !put_extent(packer, start - at, &size)) ||
             (size && !packer->consume(packer->sink, bytes_of(packer->block, size))))
             return false;
         at = start + size;
     } while (at < end);
+    return true;
+}
+
+struct comparison {
+    int fd;
+    off_t at;
+    uint8_t block[BLOCK_SIZE];
+};
+
+static bool compare_next(void *context, struct bytes data)
+{
+    struct comparison *stored = context;
+    const ssize_t size = pread(stored->fd, stored->block, data.size, stored->at);
+    stored->at += (off_t)data.size;
+    return size >= 0 && bytes_equal(data, bytes_of(stored->block, (size_t)size));
+}
+
+// Keeps the snapshot's last entry, which begins at `entry_at`, if its file still begins with the same bytes,
+// as a log does. Anything else may be a mix of two versions.
+static bool keep_if_equal(struct packer *packer, const struct open_file *file, off_t entry_at)
+{
+    const int snapshot = *packer->source->snapshot;
+    AUTO_FREE struct comparison *stored = base_alloc(1, sizeof *stored);
+    stored->fd = snapshot;
+    stored->at = entry_at + HEADER_SIZE + (off_t)strlen(file->item->name);
+    struct packer again = {&(struct archive_source){0}, compare_next, stored, .block = packer->block};
+    if (put_contents(&again, file, &(bool){false}))
+        return true;
+    if (ftruncate(snapshot, entry_at) != 0 || lseek(snapshot, entry_at, SEEK_SET) < 0)
+        return refuse(packer, file->item->path, strerror(errno));
+    packer->source->entry_count--;
+    return omit(packer, file->item->path, CHANGED);
+}
+
+static bool put_file(struct packer *packer, const struct item *item, int fd, const struct stat *before)
+{
+    struct archive_source *source = packer->source;
+    const uint64_t length = (uint64_t)before->st_size;
+    if (source->refuses_keys && !item->is_named && is_private_key(fd))
+        return refuse(
+            packer, item->path,
+            "is a private key, which the job and the peers could read; leave its folder out with --exclude");
+    if (source->is_globs && length > CONTENT_SIZE_MAX - source->sparse_bytes && is_sparse(packer, fd, length))
+        return omit(packer, item->path, TOO_SPARSE);
+    const uint64_t size = choose_size(source, length);
+    const struct open_file file = {item, fd, before, size, is_sparse(packer, fd, size)};
+    const off_t entry_at = source->snapshot ? lseek(*source->snapshot, 0, SEEK_CUR) : 0;
+    struct stat after;
+    bool is_at_end;
+    source->needs_trees |= file.has_holes;
+    source->sparse_bytes += file.has_holes ? size : 0;
+    if (!put_header(packer, file.has_holes ? TYPE_SPARSE : TYPE_FILE, before->st_mode,
+                    bytes_of_text(item->name), size) ||
+        !put_contents(packer, &file, &is_at_end))
+        return false;
     if (fstat(fd, &after) != 0)
         return refuse(packer, item->path, strerror(errno));
-    if ((packer->source->sizes && after.st_size) ||
-        (packer->source->may_omit && after.st_size > before->st_size))
+    if (source->sizes && after.st_size)
         return true;
     if (!is_unchanged(before, &after))
-        return omit(packer, item->path, CHANGED); // it is stored, but may be a mix of two versions
+        return source->snapshot ? keep_if_equal(packer, &file, entry_at)
+                                : refuse(packer, item->path, CHANGED);
     return is_at_end || refuse(packer, item->path, GENERATED);
 }
 

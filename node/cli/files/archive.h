@@ -38,11 +38,13 @@ struct archive_source {
     size_t path_count;
     bool is_globs;            // a pattern without matches is not an error
     bool marks_foreign_links; // an inner link that another user may have made gets mode 1 too
-    bool may_omit; // for files in use: leaves out the entries that cannot be opened or stored, and lets files
-                   // grow
+    bool may_omit;            // for files in use: leaves out the entries that cannot be opened or stored
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may
     // grow. The caller must then compare the passes to notice other changes.
     struct buffer *sizes;
+    // NULL, or the file to which the consumer appends everything. A file that changes while it is read is
+    // then compared with its entry, and left out unless it has only grown.
+    const int *snapshot;
     // NULL, or lines of gitignore(5), relative both to the archive's top and to each folder that is named.
     const char *excludes;
     enum ignore_origin ignores; // the last one that applies

@@ -414,7 +414,10 @@ static int upload_snapshot(struct content_stream *stream, struct archive_source 
     if (snapshot < 0)
         end(FILES_FAILED, NO_SNAPSHOT);
     source->sizes = NULL;
-    if (!archive_pack(source, add_to_snapshot, &snapshot))
+    source->snapshot = &snapshot;
+    const bool is_packed = archive_pack(source, add_to_snapshot, &snapshot);
+    source->snapshot = NULL;
+    if (!is_packed || (!source->entry_count && source->omitted_count))
         return CONTENT_STREAM_STOPPED;
     const int outcome = content_stream_hash(&stream->seal, read_snapshot, &snapshot, &stream->ref);
     return outcome ? outcome : content_stream_upload(stream, read_snapshot, &snapshot);

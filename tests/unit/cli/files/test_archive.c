@@ -17,6 +17,7 @@
 
 #include "node/cli/jobfile/job_files_syntax.h"
 #include "node/cli/output/print.h"
+#include "node/os/file.h"
 #include "node/runner/sandbox/confine_process.h"
 #include "tests/unit/support/support_dir.h"
 
@@ -166,6 +167,35 @@ static void bad_sources_are_named(void **state)
     const struct content_ref first = content_ref_of(buffer_view(&packed));
     PACK(PATHS("in"), .sizes = &sizes);
     assert_true(content_ref_matches(&first, buffer_view(&packed)));
+}
+
+static bool add_to_file(void *context, struct bytes data)
+{
+    return write(*(int *)context, data.data, data.size) == (ssize_t)data.size && add(&packed, data);
+}
+
+static void a_snapshot_keeps_a_log_but_no_rewritten_file(void **state)
+{
+    (void)state;
+    static const char *const CASES[][2] = {{"echo more >>in/d/f", "new"},
+                                           {"echo NEW and more 1<>in/d/f", NULL},
+                                           {"echo NEW 1<>in/d/f && touch -d 2001-01-01 in/d/f", NULL},
+                                           {": >in/d/f", NULL}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        SHELL("echo new >in/d/f && echo other >in/d/g && rm -rf out/* snapshot");
+        meanwhile = CASES[i][0];
+        int snapshot = open("snapshot", O_RDWR | O_CREAT, 0600);
+        struct archive_source source = {PATHS("in/d/f", "in/d/g"), .may_omit = true, .snapshot = &snapshot};
+        assert_true(archive_pack(&source, add_to_file, &snapshot));
+        close(snapshot);
+        assert_string_equal(source.error, CASES[i][1] ? "" : "in/d/f: changed while it was read; try again");
+        buffer_clear(&packed);
+        assert_int_equal(file_load("snapshot", 4096, &packed), 0);
+        assert_string_equal(UNPACK(ARCHIVE_CREATE), "");
+        SHELL("test $(cat out/g) = other");
+        assert_int_equal(system("test \"$(cat out/f 2>&1)\" = new") == 0, CASES[i][1] != NULL);
+        assert_int_equal(access("out/f", F_OK) == 0, CASES[i][1] != NULL);
+    }
 }
 
 static void forge(uint8_t type, const char *name, const char *data)
@@ -387,6 +417,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(two_stars_enter_no_link_or_hidden_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(zeros_and_holes_give_the_same_archive, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bad_sources_are_named, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_snapshot_keeps_a_log_but_no_rewritten_file, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_leaves_the_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_a_pattern_collects_is_expected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_cannot_send_what_is_excluded, set_up, tear_down),
