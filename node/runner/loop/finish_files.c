@@ -85,9 +85,13 @@ void finish_files_begin(struct runner *runner, struct processes_run *run)
         return;
     }
     // This result stands if the runner dies. start_ended() replaces it, and reports a broken journal.
+    // A success without its files is then lost, not failed: another node may already be repeating the run.
     struct frame provisional = run->frame;
-    if (run->files.task.grants.size)
+    if (run->files.task.grants.size) {
+        if (provisional.result.status == LEDGER_OK)
+            provisional.result.status = LEDGER_LOST;
         add_collection(&provisional, &INTERRUPTION);
+    }
     (void)!start_journal_result(runner, run, provisional);
     durable_start_sync_soon(runner);
     run->deadline_ms =

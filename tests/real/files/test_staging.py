@@ -285,6 +285,23 @@ class Faults(FilesCase):
         one.run("cancel", "a")
         self.assertIn("collect_interrupted", codes_of(self.await_end(one, "a")))
 
+    def test_a_run_whose_agent_dies_during_the_collection_is_repeated(self):
+        one = self.fleet.first_node()
+        out = self.fleet.path("out")
+        one.add("a", "--collect", out, "--shell", f"head -c 64M /dev/zero | tr '\\0' x >{out}")
+        one.add("alarm", "--after", "a", "--outcome", "not-ok", "--", "true")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            helper = pool.submit(self.catch_helper, one, lambda: True)
+            try:
+                one.run("run", "a")
+                helper.result(60)
+            finally:
+                self.write("end", b"")
+        one.kill()
+        one.start()
+        self.assertGreater(fleet.wait_until(lambda: one.ended("a", "ok"), 90, "the run is repeated")[0]["files_bytes"], 0)
+        self.assertEqual(one.ended("alarm", "ok"), [])
+
     def test_unpacking_and_collecting_survive_faults(self):
         one = self.fleet.first_node()
         began, end = pathlib.Path(self.fleet.path("began")), pathlib.Path(self.fleet.path("end"))
