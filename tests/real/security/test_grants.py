@@ -46,6 +46,15 @@ class Nodes(GrantCase):
         # Like any new version, the adopted one restarts a service.
         self.assertLessEqual({run["reason_code"] for run in self.one.ended("service")}, {"service_edited"})
 
+    def test_an_adopted_batch_goes_on_in_its_group(self):
+        leaver, gate = self.grant("leaver", "--namespace", "main", *fleet.USER), self.fleet.path("gate")
+        leaver("submit", *fleet.USER, "--batch", "b", "--group", "g", "--each-line", "-", "--shell",
+               f"touch {gate}.$1; until test -e {gate}; do sleep 0.1; done", stdin="1\n2\n3\n")
+        fleet.wait_until(lambda: os.path.exists(f"{gate}.1"), 60, "the first task runs")
+        self.one.run("key", "revoke", "leaver", "--adopt")
+        open(gate, "w", encoding="utf-8").close()
+        fleet.wait_until(lambda: os.path.exists(f"{gate}.3"), 30, "the last task runs")
+
     def test_job_that_cannot_be_adopted_stops_neither_the_revocation_nor_the_others(self):
         leaver = self.one.operator("leaver", "--namespace", "lab", "--namespace", "web", *fleet.USER)
         heir = self.one.operator("heir", "--namespace", "web", *fleet.USER)

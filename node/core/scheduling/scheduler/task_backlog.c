@@ -392,14 +392,15 @@ static bool drop_ended_chunks(const struct choice *choice)
 }
 
 // Counts the claimed tasks of each chunk's group. A task that may wait indefinitely, for a condition or the
-// end of a pause, holds up only its own submission.
+// end of a pause, holds up only its own submission. One of a revoked key holds up nothing, because its
+// adopted copy is of the same submission.
 static void count_turns(const struct choice *choice)
 {
     for (size_t i = 0; i < choice->chunk_count; i++)
         choice->chunks[i]->group_turn_count = 0;
     for (size_t i = 0; i < choice->chunk_count; i++) {
         const struct task_backlog_chunk *busy = choice->chunks[i];
-        if (!busy->turn_count || busy->group_limit == SIZE_MAX)
+        if (!busy->turn_count || busy->group_limit == SIZE_MAX || busy->job->spec.is_denied)
             continue;
         const bool is_moving = busy->may_move && !busy->job->suspension;
         for (size_t k = 0; k < choice->chunk_count; k++) {
