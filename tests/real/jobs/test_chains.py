@@ -39,6 +39,16 @@ class OneNode(fleet_case.FleetCase):
         self.assertRegex(changed.stderr, r"join was waiting for b;[^`]*missed")
         self.assertRegex(self.node.run("rm", "join").stderr, r"join was waiting for b;[^`]*cancelled")
 
+    def test_a_join_that_is_added_and_taken_back_misses_no_finished_chain_run(self):
+        self.node.run("apply", *fleet.USER, "-", stdin=job_file(
+            ("dump", "cron: '0 0 1 1 *'"), ("x", "after: dump"), ("y", "after: dump"), ("publish", "after: x")))
+        self.node.run("run", "dump", "--chain")
+        self.node.run("set", "publish", "--after", "x", "--after", "y")
+        time.sleep(2)  # the join reads the earlier results
+        self.node.run("revert", "publish")
+        time.sleep(2)
+        self.assertEqual([run["outcome"] for run in self.node.ended("publish")], ["ok"])
+
     def test_set_and_rm_name_a_pending_retry_of_a_task(self):
         self.node.run("add", "flaky", *fleet.USER, "--cron", "0 0 1 1 *", "--spread", "all", "--retries", "2",
                       "--retry-delay", "1h", "--", "false")

@@ -322,6 +322,15 @@ static void end_key(const struct pass *pass, struct join_key *key, const struct 
     close_key(pass, key, outcome->status, reason.packed);
 }
 
+// Returns the wall time at which the key's latest result ended, or 0.
+static int64_t last_result_ms(const struct join_key *key)
+{
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < key->part_count; i++)
+        last_ms = MAX_OF(last_ms, key->parts[i].last_ms);
+    return last_ms;
+}
+
 void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigger,
                const struct ledger_skip *outcome)
 {
@@ -331,10 +340,13 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
                 joins_id(sources, job, trigger) == id))
         return;
     const struct pass pass = {sources, job, .of.index = trigger, .join = stored_joins_get(sources, id)};
-
+    const int64_t since_ms = stamp_wall_ms(jobs_since(job, trigger));
+    // A new result may not have been reviewed yet. Those from before the join also arrive, when it is
+    // defined.
     for (struct join_key *key = pass.join->keys; key < pass.join->keys + pass.join->count; key++)
         if (key->state <= JOIN_WAITING &&
-            (key->is_own || key->arrived_ms > sources->self->wall_ms - REVIEW_MS))
+            (key->is_own ||
+             (key->arrived_ms > sources->self->wall_ms - REVIEW_MS && last_result_ms(key) > since_ms)))
             end_key(&pass, key, outcome);
     stored_joins_end(sources, pass.join);
 }
@@ -431,10 +443,7 @@ static bool may_have_run(const struct pass *pass, const struct join_key *key)
 // join had come.
 static void check_pruned(const struct pass *pass, struct join_key *key)
 {
-    int64_t last_ms = 0;
-    for (size_t i = 0; i < key->part_count; i++)
-        last_ms = MAX_OF(last_ms, key->parts[i].last_ms);
-    const bool is_old = low_water_covers(pass->sources->jobs, pass->job, last_ms);
+    const bool is_old = low_water_covers(pass->sources->jobs, pass->job, last_result_ms(key));
     if (is_old && is_due(key, &pass->of))
         pass->join->newest_ms = MAX_OF(pass->join->newest_ms, stored_joins_time_ms(key));
     else if (!is_old && may_have_run(pass, key))
