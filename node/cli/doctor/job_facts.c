@@ -39,6 +39,7 @@ void facts_init(struct job_facts *facts, struct doctor_context *doctor, const st
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
         .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->fanout.kind,
         .has_shards = definition->fanout.kind == SPREAD_SHARDS,
+        .has_rollouts = definition->fanout.kind == SPREAD_ROLLING || view->row->rollout.total_count,
         .replaces = definition->busy == DEFINITION_BUSY_REPLACE,
         .has_conflict = view->row->conflict_total > 0,
         .next_ms = view->row->next_ms,

@@ -22,6 +22,7 @@ struct job_facts {
     bool is_each;      // true if every node schedules and runs the job itself
     bool is_spread;    // true if each run of the job is spread over several nodes
     bool has_shards;   // true if the job is sharded, so that its tasks do different work
+    bool has_rollouts; // true if its nodes take turns, in each run or after an edit
     bool replaces;     // true if a run that is still in progress is stopped when the job is due again
     bool has_conflict; // true if another version was saved concurrently
     enum ledger_status last_status;

@@ -111,7 +111,9 @@ static struct print_text find_cause(struct doctor_context *doctor, const struct 
         return print_format("%s had just gone offline, and %s had to take over", dead, row->node);
     if (row->attempt > 1)
         return print_format("this was attempt %u; the earlier attempts failed", row->attempt);
-    return print_format("no cause was recorded; the machine may have been overloaded");
+    return print_format("no cause was recorded; %s",
+                        facts->has_rollouts ? "the node may have waited for its turn in a rollout"
+                                            : "the machine may have been overloaded");
 }
 
 // Reports a run that started late because it waited in a node's queue, and says what it waited for.

@@ -242,6 +242,12 @@ class Jobs(Case):
                       r"^member was \S+ late .*: it waited \S+ for group disk, behind holder",
                       r"^picky was \S+ late .*: it waited for a condition")
 
+    def test_a_turn_in_a_rollout_is_not_blamed_on_the_machine(self):
+        one = self.fleet.first_node()
+        self.fleet.join("two", one)
+        one.add("app", "--restart", "always", "--spread", "all", "--rolling", "1", "--", "sleep", "999")
+        self.wait_for(one, r"^app was \S+ late .*its turn in a rollout")
+
     def test_only_the_first_of_many_jobs_are_examined(self):
         one, count = self.fleet.first_node(), fleet.count(30, 10000)
         self.apply(one, "".join(f"  j{i}: {{every: 30d, node: gone, shell: 'true'}}\n" for i in range(count)) +
