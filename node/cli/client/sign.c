@@ -164,7 +164,9 @@ int sign_check(const struct signer *signer, const char *action, const char *name
         return print_failure("operator %s may not do that: its scope does not include the action `%s`", name,
                              action);
     if (namespace_name && !scope_has_namespace(&grant->scope, namespace_name))
-        return print_failure("operator %s has no permission for namespace %s", name, namespace_name);
+        return print_failure("operator %s has no permission for namespace %s; use a name like %s/NAME", name,
+                             namespace_name,
+                             grant->scope.namespace_count ? grant->scope.namespaces[0] : "NAMESPACE");
     if (user && !scope_has_user(&grant->scope, user))
         return print_failure("operator %s may not run jobs as user %s", name, user);
     return COMMAND_DONE;

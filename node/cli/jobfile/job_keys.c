@@ -528,7 +528,7 @@ const struct job_key job_keys[] = {
      OPTION("rate", "N|none", "start at most N runs an hour for each event, stream or member trigger and for each upstream job; "
             "further runs wait", .default_text = "none; for member changes and the events of nodes 60, or what --throttle allows")},
     {"group", "name", JOB(NAME, group.name, 0),
-     OPTION("group", "NAME", "share a fleet-wide concurrency limit with the other jobs of this group"),
+     OPTION("group", "NAME", "share a fleet-wide concurrency limit with the jobs of this group in the same namespace"),
      JOB_KEY_REQUIRED | JOB_KEY_SHORT},
     {"group", "limit", JOB(COUNT, group.limit, LIMIT_GROUP_COUNT_MAX),
      OPTION("group-limit", "N", "maximum number of concurrent runs in the group", .default_text = "1"),
