@@ -33,6 +33,8 @@ static int verify_reply(const struct client *client, const struct trust *trust,
             return print_failure("the agent says that %s was removed, but shows no signed deletion; upgrade "
                                  "it, or use another node",
                                  name_short_job(row->job));
+        if (row->incarnation) // so the deletion was verified
+            trust_note_shown(trust, row->deletion);
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }

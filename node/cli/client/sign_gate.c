@@ -63,6 +63,7 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
                                     seen_get(trust->seen, seen_key_of_version(job, &(struct node_id){{0}})));
     origin.is_outdated =
         job->version < highest ||
+        job->stamp < seen_get(trust->seen, seen_key(SEEN_SHOWN, job->namespace_name, job->name)) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name)) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, job->namespace_name, job->name));
     return origin;

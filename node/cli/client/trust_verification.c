@@ -14,6 +14,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/record/incarnation.h"
+#include "proto/record/transient_job.h"
 
 static int read_pin_in(const char *path, struct pin *ret_pin)
 {
@@ -313,6 +314,24 @@ void trust_close_pause(struct trust_pause *pause)
 {
     arena_deinit(&pause->arena);
     *pause = (struct trust_pause){0};
+}
+
+void trust_note_shown(const struct trust *trust, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (envelope_parse(record, &envelope) ||
+        (envelope.kind != ENVELOPE_DEFINITION && envelope.kind != ENVELOPE_DELETE) ||
+        table_record_read(&envelope, &arena, &fields) || fields.is_secret || transient_is_job(fields.name))
+        return;
+    const struct permission_request request = table_record_request(&fields);
+    if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
+        return;
+    seen_raise(trust->seen, seen_key(SEEN_SHOWN, fields.namespace_name, fields.name), fields.stamp);
+    if (envelope.kind == ENVELOPE_DEFINITION && fields.body.definition.version > 1)
+        seen_raise_number(trust->seen, seen_key_of_version(&fields.body.definition, &envelope.signer),
+                          fields.body.definition.version);
 }
 
 bool trust_proves_incarnation(const struct trust *trust, const char *job, struct bytes envelope,

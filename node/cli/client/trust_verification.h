@@ -62,6 +62,9 @@ struct trust_definition {
 // Verifies and decodes a definition that the agent returned for `job` ("namespace/name").
 int trust_open_definition(const struct trust *trust, const char *job, struct bytes envelope,
                           struct trust_definition *ret) WARN_UNUSED;
+// Remembers that the user has seen this verified record, if it is an authorized version or deletion of a job.
+// The gate then doubts older versions (sign_gate.h).
+void trust_note_shown(const struct trust *trust, struct bytes record);
 void trust_close_definition(struct trust_definition *definition);
 
 struct trust_request {

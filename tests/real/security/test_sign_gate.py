@@ -337,6 +337,17 @@ class Gate(fleet_case.FleetCase):
         node.run("set", "job", "--note", "x", *accept)
         node.run("set", "job", "--note", "y")
 
+    def test_the_changes_of_others_that_a_listing_has_shown_are_remembered(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+        for name in "removed", "listed":
+            node.add(name, "--", "echo", "first")
+        self.hide(lambda: node.run(*bob, "set", "job", "--", "echo", "second"), "history job",
+                  lambda: node.run(*bob, "rm", "removed", "listed"), "history listed",
+                  lambda: node.run("show", "removed", status=None))
+        for name in "job", "removed", "listed":
+            self.refused("first", "set", name, "--note", "x")
+
     def test_deletion_by_someone_else(self):
         self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
         self.node.run("revert", "job", *self.refused("first", "revert", "job"))
