@@ -229,7 +229,7 @@ static int find_last_gap(struct backup *backup, int64_t *ret_ms)
     CLEANUP(change_list_deinit)
     struct change_list list = {&backup->session, .subject = "", .is_by_arrival = true};
     RETURN_IF_ERROR(change_list_refresh(&list));
-    *ret_ms = 0;
+    *ret_ms = backup->session.client.end.text[0] ? clock_wall_ms() : 0; // the agent doubts that it has all
     for (struct reader gaps = reader_of(buffer_view(&list.gaps)); reader_has_more(&gaps);) {
         struct audit_gap gap;
         reader_copy(&gaps, &gap, sizeof gap);

@@ -371,19 +371,23 @@ static void pack_changes(struct restoring *restoring)
     struct node_setup_records *records = &restoring->records;
     const struct bytes gap = find_item(&restoring->archive, ARCHIVE_CHANGES_GAP);
     pack_number(records, AUDIT_META, 1);
-    pack_number(records, AUDIT_GAP_META, gap.size ? read_time_ms(gap) : restoring->made_ms);
-    int64_t arrived_ms = 0;
+    int64_t gap_ms = gap.size ? read_time_ms(gap) : restoring->made_ms, arrived_ms = 0;
     for (size_t i = 0; i < restoring->archive.count; i++) {
         CLEANUP(buffer_deinit) struct buffer scratch = {0};
         const struct archive_item *item = &restoring->archive.items[i];
         struct audit_entry entry;
         if (item->kind == ARCHIVE_ARRIVAL)
             arrived_ms = read_time_ms(item->bytes);
-        if (item->kind == ARCHIVE_CHANGE && audit_entry_read(item->bytes, &scratch, &entry) &&
+        if (item->kind != ARCHIVE_CHANGE)
+            continue;
+        if (audit_entry_read(item->bytes, &scratch, &entry) &&
             audit_entry_verify(&entry, &restoring->session.trust.log))
             *APPEND(records->writes, records->count, records->capacity) = (struct effect_write){
                 .kind = EFFECT_WRITE_AUDIT, .stamp = stamp_of_wall_ms(arrived_ms), .envelope = item->bytes};
+        else
+            gap_ms = MAX_OF(gap_ms, arrived_ms);
     }
+    pack_number(records, AUDIT_GAP_META, gap_ms);
 }
 
 static int save_key(const struct restoring *restoring)
