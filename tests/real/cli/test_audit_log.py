@@ -293,6 +293,13 @@ class History(fleet_case.FleetCase):
         self.assertIn("repeat", answer.stderr)
         self.assertIn(sum(change["action"] == "submit" and change["by"] != "guest" for change in changes(one, "--limit", "99")), (1, 2))
 
+    def test_nor_on_a_smaller_peer(self):
+        one = self.fleet.first_node()
+        guest = ("--operator", one.operator("guest", "--namespace", "lab"))
+        for number in range(40):
+            one.add(f"lab/j{number}", *guest, "--shell", ": " + "x" * 30000)
+        self.assertEqual(len(one.ask("key", "revoke", "guest", "--adopt", status=fleet.FAILED)["jobs"]), 35)
+
     def test_a_large_batch_is_adopted_in_parts(self):
         one = self.fleet.node("one")
         one.init()

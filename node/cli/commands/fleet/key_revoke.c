@@ -29,6 +29,9 @@ enum {
     // of
     // --store-size from a restricted key, which is half of what a share has left when `status` warns.
     ADOPTION_STORE_PARTS = 32,
+    // And at most this, whatever the agent says, because other peers may be smaller. It holds the 1,000 jobs
+    // that such a key may have by default.
+    ADOPTION_BYTES_MAX = 1024 * 1024,
 };
 
 struct adoption { // where the report names what a record adopts
@@ -277,9 +280,10 @@ static int open_adopter(const struct command_line *line, struct revoking *revoki
         return print_failure("--adopt signs with your own key, which is the one being revoked; choose "
                              "another with --operator FILE");
     const struct scope *scope = permission_find_scope(&session->trust.log, &revoking->id);
-    const uint64_t size_bytes = session->signer.store_size_bytes;
-    const bool is_limited = size_bytes && !(scope && scope_is_unrestricted(scope));
-    revoking->room_bytes = is_limited ? (int64_t)(size_bytes / ADOPTION_STORE_PARTS) : INT64_MAX;
+    const uint64_t part_bytes = session->signer.store_size_bytes / ADOPTION_STORE_PARTS;
+    revoking->room_bytes = scope && scope_is_unrestricted(scope)           ? INT64_MAX
+                           : part_bytes && part_bytes < ADOPTION_BYTES_MAX ? (int64_t)part_bytes
+                                                                           : ADOPTION_BYTES_MAX;
     return COMMAND_DONE;
 }
 
