@@ -229,6 +229,7 @@ struct effect_query {
     struct run_filter filter;  // turns EFFECT_QUERY_RUNS into a seek, which needs until_ms
     struct bytes ids; // record ids of HASH_SIZE bytes each, for EFFECT_QUERY_RECORDS and EFFECT_QUERY_MISSING
     uint32_t from;
+    uint64_t size_bytes; // if set for EFFECT_QUERY_CONTENT, a copy of another size counts as absent
     // Time range of the query, where 0 means unbounded. EFFECT_QUERY_IDS and EFFECT_QUERY_DIGESTS count their
     // time windows back from until_ms.
     int64_t since_ms, until_ms;

@@ -47,6 +47,9 @@ static_assert(EFFECT_CONTENT_RESERVED == 1 && EFFECT_CONTENT_COMPLETE == 2, "the
 #define SET_OWNER                                                                                            \
     "UPDATE content SET owner = ?4, account = ?5 WHERE row =" THIS_COPY                                      \
     "AND ?4 IS NOT NULL AND size = ?3 AND (owner IS NOT ?4 OR account <> ?5)"
+// What guests may add to a copy of `size` bytes. An upload that is repeated with changed files needs more
+// than one.
+#define GUEST_BYTES_MAX(size) " (2 * " size " + 4096) "
 #define RUN_ALL(database, values, ...)                                                                       \
     database_run_all(database, (const char *const[]){__VA_ARGS__, NULL}, values)
 
@@ -203,11 +206,13 @@ int content_table_expire(struct database *database, int64_t wall_ms)
 // Gives an unfinished upload its new name and size, if that fits. Sets `*ret_copy` only then.
 static int rename_upload(struct database *database, const struct effect_write *write, int64_t *ret_copy)
 {
-    static const char find[] = "SELECT row FROM content WHERE" CONTENT_TABLE_IS_INCOMPLETE "AND" IS_RESERVED
-                               "AND hash = ?1 AND owner IS NULL AND" IS_UNNEEDED;
+    static const char find[] =
+        "SELECT row FROM content WHERE" CONTENT_TABLE_IS_INCOMPLETE "AND" IS_RESERVED
+        "AND hash = ?1 AND owner IS NULL AND" IS_UNNEEDED "AND guest_bytes <=" GUEST_BYTES_MAX("?2");
     struct effect_write growth = *write;
     int64_t copy = 0, size = 0;
-    int outcome = database_number(database, find, SQL_VALUES(SQL_ID(write->record)), &copy);
+    int outcome = database_number(database, find,
+                                  SQL_VALUES(SQL_ID(write->record), SQL_NUMBER(write->size_bytes)), &copy);
     outcome = outcome ? outcome
                       : database_number(database, "SELECT size FROM content WHERE row = ?1",
                                         SQL_VALUES(SQL_NUMBER(copy)), &size);
@@ -235,9 +240,16 @@ int content_table_reserve(struct database *database, const struct effect_write *
                                  "AND (" CONTENT_TABLE_IS_ABSENT "OR" IS_UNNEEDED "AND" IS_USE_STALE ")";
     static const char adopt[] =
         "UPDATE content SET account = ?5 WHERE row = ?8 AND" IS_GUESTS "AND length(?5) <> 4";
-    int64_t copy = 0;
+    static const char contradicts[] =
+        "SELECT 1 FROM content_use u WHERE" THIS_USE
+        "AND size <> ?3 AND (is_pinned OR executor IS NOT NULL OR "
+        "EXISTS (SELECT 1 FROM content WHERE row = u.copy AND NOT" IS_GUESTS "))";
+    int64_t copy = 0, is_refused = 0;
     bool fits = false;
-    int outcome = charge_upload(database, write);
+    int outcome = write->guest ? database_number(database, contradicts, VALUES_OF(write, 0), &is_refused) : 0;
+    if (outcome || is_refused) // or the node's own transfer would go to the guest's copy
+        return outcome;
+    outcome = charge_upload(database, write);
     outcome = outcome ? outcome : database_number(database, find, VALUES_OF(write, 0), &copy);
     if (!outcome && !copy)
         outcome = hash_is_zero(&write->record) ? make_space(database, write, &fits)
@@ -290,6 +302,26 @@ int content_table_add_result(struct database *database, const char *job, const s
     return RUN_ALL(database, VALUES_OF(&write, 0), ADD_USE, name, touch);
 }
 
+// Counts a new chunk of a guest. Each reservation lets a client write its size again, so only the store can
+// bound the sum. Beyond it, a guest's own copy is dropped, so that a repeated upload starts afresh.
+static int admit_guest(struct database *database, const struct effect_write *write, int64_t copy,
+                       bool *ret_is_admitted)
+{
+    static const char count[] =
+        "UPDATE content SET guest_bytes = guest_bytes + ?3 WHERE row = ?1 AND NOT EXISTS "
+        "(SELECT 1 FROM chunk WHERE hash = ?2 AND copy = ?1)";
+    static const char judge[] =
+        "SELECT 1 + (" IS_GUESTS ") FROM content WHERE row = ?1 AND guest_bytes >" GUEST_BYTES_MAX("size");
+    enum { FITS, EXCEEDS, EXCEEDS_OWN };
+    const size_t cost_bytes = write->value.size + CONTENT_TABLE_CHUNK_BYTES;
+    int64_t state = FITS;
+    int outcome = database_run(database, count,
+                               SQL_VALUES(SQL_NUMBER(copy), SQL_ID(write->record), SQL_NUMBER(cost_bytes)));
+    outcome = outcome ? outcome : database_number(database, judge, SQL_VALUES(SQL_NUMBER(copy)), &state);
+    *ret_is_admitted = state == FITS;
+    return !outcome && state == EXCEEDS_OWN ? drop(database, copy, 0) : outcome;
+}
+
 int content_table_admit(struct database *database, const struct effect_write *write, bool *ret_is_admitted)
 {
     static const char sql[] =
@@ -300,6 +332,8 @@ int content_table_admit(struct database *database, const struct effect_write *wr
     int64_t copy = 0;
     const int outcome = database_number(database, sql, VALUES_OF(write, is_full), &copy);
     *ret_is_admitted = copy && !is_full;
+    if (*ret_is_admitted && write->guest)
+        return admit_guest(database, write, copy, ret_is_admitted);
     return copy && is_full ? drop(database, copy, 0) : outcome;
 }
 
@@ -327,8 +361,9 @@ int content_table_read(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer list = {0};
     int64_t number = set->database->files.has_deferred ? EFFECT_CONTENT_DEFERRED : EFFECT_CONTENT_ABSENT;
-    int outcome = database_number(set->database, "SELECT state FROM content WHERE row =" THIS_COPY,
-                                  SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause)), &number);
+    int outcome = database_number(
+        set->database, "SELECT state FROM content WHERE ?3 IN (0, size) AND row =" THIS_COPY,
+        SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_NUMBER(query->size_bytes)), &number);
     buffer_add_u8(&list, (uint8_t)number);
     for (struct reader ids = reader_of(query->ids); !outcome && reader_has_more(&ids);) {
         const struct bytes hash = reader_bytes(&ids, HASH_SIZE);

@@ -22,7 +22,8 @@
 
 enum {
     CONTENT_TABLE_CACHE_MS = 24 * 3600 * 1000,
-    CONTENT_TABLE_ROW_BYTES = 1024, // what a copy costs beyond its size
+    CONTENT_TABLE_ROW_BYTES = 1024,  // what a copy costs beyond its size
+    CONTENT_TABLE_CHUNK_BYTES = 128, // and a guest's chunk
 };
 
 // Conditions on a row of `content`. The index content_open serves only queries that have the first.
@@ -41,7 +42,7 @@ int content_table_pin(struct database *database, const struct effect_write *writ
 int content_table_add_result(struct database *database, const char *job, const struct content_ref *files,
                              const struct node_id *executor, int64_t at_ms) WARN_UNUSED;
 // Decides whether a chunk of a file may be written. It needs a reservation, which is cancelled if the disk is
-// nearly full. A complete copy takes only repairs of its own chunks.
+// nearly full. A complete copy takes only repairs of its own chunks. Guests can add twice the size of a copy.
 int content_table_admit(struct database *database, const struct effect_write *write,
                         bool *ret_is_admitted) WARN_UNUSED;
 // The first sets `files.has_garbage` if cached files have expired, and the second drops some. On a nearly

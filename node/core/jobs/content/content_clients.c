@@ -232,8 +232,9 @@ static bool put_chunk(struct contents *contents, struct content_session *session
     session->written_bytes += cost_bytes;
     session->unmarked_bytes += cost_bytes;
     if (contents->self->storage == EVENT_STORAGE_OK)
-        content_put_chunk(
-            contents, &(struct content_request){.job = session->job, .whole = session->content.hash}, chunk);
+        content_put_chunk(contents,
+                          &(struct content_request){.job = session->job, .whole = session->content.hash},
+                          chunk, session->guest);
     return true;
 }
 

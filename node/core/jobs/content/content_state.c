@@ -113,10 +113,12 @@ void content_state_reserve(struct contents *contents, const struct content_reque
                            content_query_callback *on_done, void *context)
 {
     content_state_write(contents, EFFECT_WRITE_CONTENT, request);
-    content_state_query(
-        contents,
-        (struct effect_query){.kind = EFFECT_QUERY_CONTENT, .job = request->job, .cause = request->ref.hash},
-        on_done, context);
+    content_state_query(contents,
+                        (struct effect_query){.kind = EFFECT_QUERY_CONTENT,
+                                              .job = request->job,
+                                              .cause = request->ref.hash,
+                                              .size_bytes = request->ref.size_bytes},
+                        on_done, context);
 }
 
 bool content_state_obeys_conditions(struct jobs *jobs, const char *name)

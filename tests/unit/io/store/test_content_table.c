@@ -168,6 +168,65 @@ static void a_guest_makes_way_for_the_node_and_for_smaller_guests(void **state)
     assert_true(reserve_as(0, 4, ROOM_COUNT)); // a guest's name protects no copy of the node
 }
 
+// Writes a chunk of its own to content 1. Returns true if it is stored.
+static bool write_as(uint32_t guest, uint8_t number)
+{
+    const uint8_t data[SIZE] = {number};
+    struct effect_write write = file("main/a", 1, 0);
+    uint8_t first = 0;
+    write.guest = guest;
+    write.record = (struct hash){{number}};
+    write.value = bytes_of(data, sizeof data);
+    submit(write, EFFECT_WRITE_CHUNK);
+    ask((struct effect_query){.kind = EFFECT_QUERY_CHUNK, .job = "main/a", .cause = {{number}}}, &first, 1);
+    return first;
+}
+
+static bool is_reserved(uint8_t number, uint64_t size_bytes)
+{
+    uint8_t state = 0;
+    ask(
+        (struct effect_query){
+            .kind = EFFECT_QUERY_CONTENT, .job = "main/a", .cause = {{number}}, .size_bytes = size_bytes},
+        &state, 1);
+    return state == EFFECT_CONTENT_RESERVED;
+}
+
+static void a_guest_stores_no_more_by_reserving_again(void **state)
+{
+    (void)state;
+    struct effect_write reservation = file("main/a", 1, 0);
+    reservation.guest = 1000;
+    for (uint8_t i = 0; i < 6; i++) { // a chunk that is sent again does not count
+        submit(reservation, EFFECT_WRITE_CONTENT);
+        assert_true(write_as(1000, 10 + i % 2));
+    }
+    struct effect_write other = reservation;
+    other.size_bytes *= 2 * ROOM_COUNT;
+    submit(other, EFFECT_WRITE_CONTENT);
+    assert_false(is_reserved(1, other.size_bytes));
+    other.record = other.content; // a rename
+    other.content.b[0] = 2;
+    other.size_bytes = 1;
+    submit(other, EFFECT_WRITE_CONTENT);
+    assert_true(!is_reserved(2, 1) && is_reserved(1, SIZE));
+    assert_false(write_as(1000, 12));
+    assert_false(is_reserved(1, SIZE));
+}
+
+static void a_guest_cannot_end_a_transfer_of_the_node(void **state)
+{
+    (void)state;
+    struct effect_write reservation = file("main/a", 1, 0);
+    submit(reservation, EFFECT_WRITE_CONTENT);
+    reservation.guest = 1000;
+    reservation.size_bytes = 1;
+    submit(reservation, EFFECT_WRITE_CONTENT);
+    for (uint8_t i = 0; i < 3; i++)
+        assert_int_equal(write_as(1000, 10 + i), i < 2);
+    assert_true(is_reserved(1, SIZE) && write_as(0, 1));
+}
+
 static void a_guest_neither_displaces_nor_poses_as_needed_files(void **state)
 {
     (void)state;
@@ -315,6 +374,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_account_displaces_only_its_own_files, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_makes_way_for_the_node_and_for_smaller_guests, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_guest_stores_no_more_by_reserving_again, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_guest_cannot_end_a_transfer_of_the_node, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_neither_displaces_nor_poses_as_needed_files, set_up,
                                         support_store_tear_down),
