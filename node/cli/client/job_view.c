@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "crdt/fair_share.h"
+#include "crdt/hlc_stamp.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/transient_job.h"
 
@@ -34,7 +36,7 @@ static int verify_reply(const struct client *client, const struct trust *trust,
                                  "it, or use another node",
                                  name_short_job(row->job));
         if (row->incarnation) // so the deletion was verified
-            trust_note_shown(trust, row->deletion);
+            trust_note_shown(trust, row->deletion, clock_wall_ms());
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
@@ -46,7 +48,8 @@ static int verify_reply(const struct client *client, const struct trust *trust,
             !name_split_job(row->job, job->namespace_name, job->name))
             return COMMAND_FAILED;
     } else if (!transient_is_job(job->name)) {
-        seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name), job->stamp);
+        seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name),
+                   MIN_OF(job->stamp, stamp_of_wall_ms(clock_wall_ms())));
         if (job->version > 1)
             seen_raise_number(trust->seen, seen_key_of_version(job, &ret_view->signed_.signer_id),
                               job->version);

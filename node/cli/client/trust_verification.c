@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/root_keys.h"
 #include "crdt/table_record.h"
 #include "node/cli/client/directory_location.h"
@@ -316,7 +317,7 @@ void trust_close_pause(struct trust_pause *pause)
     *pause = (struct trust_pause){0};
 }
 
-void trust_note_shown(const struct trust *trust, struct bytes record)
+void trust_note_shown(const struct trust *trust, struct bytes record, int64_t known_ms)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
@@ -328,7 +329,8 @@ void trust_note_shown(const struct trust *trust, struct bytes record)
     const struct permission_request request = table_record_request(&fields);
     if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
         return;
-    seen_raise(trust->seen, seen_key(SEEN_SHOWN, fields.namespace_name, fields.name), fields.stamp);
+    seen_raise(trust->seen, seen_key(SEEN_SHOWN, fields.namespace_name, fields.name),
+               MIN_OF(fields.stamp, stamp_of_wall_ms(known_ms)));
     if (envelope.kind == ENVELOPE_DEFINITION && fields.body.definition.version > 1)
         seen_raise_number(trust->seen, seen_key_of_version(&fields.body.definition, &envelope.signer),
                           fields.body.definition.version);

@@ -63,8 +63,9 @@ struct trust_definition {
 int trust_open_definition(const struct trust *trust, const char *job, struct bytes envelope,
                           struct trust_definition *ret) WARN_UNUSED;
 // Remembers that the user has seen this verified record, if it is an authorized version or deletion of a job.
-// The gate then doubts older versions (sign_gate.h).
-void trust_note_shown(const struct trust *trust, struct bytes record);
+// The gate then doubts older versions (sign_gate.h). The record is known to have existed at the Unix time
+// `known_ms`, so a later date of its signer does not count: it would cast doubt on the record's successor.
+void trust_note_shown(const struct trust *trust, struct bytes record, int64_t known_ms);
 void trust_close_definition(struct trust_definition *definition);
 
 struct trust_request {

@@ -348,6 +348,20 @@ class Gate(fleet_case.FleetCase):
         for name in "job", "removed", "listed":
             self.refused("first", "set", name, "--note", "x")
 
+    def test_a_change_by_a_clock_that_is_ahead_casts_no_doubt_on_the_next(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob", "--namespace", "main"))
+        node.add("other", "--", "true")
+        self.fleet.environment["KATYDID_CLOCK_OFFSET_MS"] = "30000"  # applies to commands only
+        node.run(*bob, "set", "other", "--note", "ahead")
+        node.run(*bob, "rm", "job")
+        del self.fleet.environment["KATYDID_CLOCK_OFFSET_MS"]
+        node.add("job", "--", "true")
+        for note in "x", "y":
+            for name in "job", "other":
+                node.run("history", name)
+                node.run("set", name, "--note", note)
+
     def test_deletion_by_someone_else(self):
         self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
         self.node.run("revert", "job", *self.refused("first", "revert", "job"))

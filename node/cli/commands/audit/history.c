@@ -131,7 +131,7 @@ static void add_row(struct listing *listing, const struct change *change, const 
         change_signer_name(&listing->list.session->trust, &change->entry.envelope.signer);
     listing->count++;
     if (change->is_verified && !text->has_lost)
-        trust_note_shown(&listing->list.session->trust, change->entry.envelope.raw);
+        trust_note_shown(&listing->list.session->trust, change->entry.envelope.raw, change->arrived_ms);
     RESULT_ADD(listing->rows, row_document(change, text, name.text),
                print_row(listing, change, text, name.text));
 }
