@@ -90,9 +90,9 @@ class Edits(fleet_case.FleetCase):
     def check_added_retry_leaves_a_failure_final(self):
         self.node.add("final", *LATER, "--", "false")
         self.node.run("run", "final", "--wait", status=fleet.FAILED)
-        self.node.environment["KATYDID_CLOCK_OFFSET_MS"] = "-30000"  # applies to commands only
+        self.fleet.environment["KATYDID_CLOCK_OFFSET_MS"] = "-30000"  # applies to commands only
         self.node.run("set", "final", "--retry", "1")
-        del self.node.environment["KATYDID_CLOCK_OFFSET_MS"]
+        del self.fleet.environment["KATYDID_CLOCK_OFFSET_MS"]
         self.node.stop()
         self.node.start()  # a takeover looks for retries that are due
         self.node.run("run", "final", "--wait", status=fleet.FAILED)
