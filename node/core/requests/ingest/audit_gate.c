@@ -146,6 +146,14 @@ static void add_words(const char *lead, const char *const *words, size_t count, 
         buffer_add_format(out, "%s %s", i ? "" : lead, words[i]);
 }
 
+// `items` are NAME=VALUE.
+static void add_variables(const char *const *items, size_t count, bool has_values, struct buffer *out)
+{
+    for (size_t i = 0; i < count; i++)
+        buffer_add_format(out, "%s %.*s", i ? "" : " with", (int)strcspn(items[i], has_values ? "" : "="),
+                          items[i]);
+}
+
 // Tasks and the values of variables are left to `history`, unless `is_whole`.
 static void describe_job(const struct definition *job, bool is_whole, struct buffer *out)
 {
@@ -180,9 +188,9 @@ static void describe_command(const struct self *self, const struct envelope *env
     if (envelope->kind != ENVELOPE_RUN_REQUEST || run_request_decode(envelope->body, &arena, &request))
         return;
     add_words(" --", request.arguments, request.argument_count, out);
-    add_words(" with", request.variables, is_whole ? request.variable_count : 0, out);
-    if (is_whole && parameters_open(request.parameters, &arena, &set))
-        add_words(" with", set.values, set.count, out);
+    add_variables(request.variables, request.variable_count, is_whole, out);
+    if (parameters_open(request.parameters, &arena, &set))
+        add_variables(set.values, set.count, is_whole, out);
 }
 
 static void log_authority(struct self *self, const struct envelope *envelope, const char *id,
