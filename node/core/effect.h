@@ -175,7 +175,7 @@ enum effect_query_kind {
     // to other jobs count too.
     EFFECT_QUERY_CHUNK,
     // Returns one list: the enum effect_content_state of the content `cause` of `job` as a byte, and for each
-    // hash in `ids` a byte that says whether that chunk is stored for it.
+    // piece in `ids`, which is like a manifest, a byte that says whether it is stored.
     EFFECT_QUERY_CONTENT,
     // Returns a struct effect_files as a list. It has the collected files of `job` that are missing, or for
     // "" the complete files that any job needs, after the row `since_ms`.

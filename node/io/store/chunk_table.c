@@ -91,6 +91,30 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
     return outcome;
 }
 
+int chunk_table_has_piece(struct database *database, const char *job, const struct hash *whole,
+                          const struct content_ref *piece, bool *ret_is_held)
+{
+    static const char find[] =
+        "SELECT 1 + (guest_bytes > 0) FROM content_use u JOIN content c ON c.row = u.copy JOIN chunk k "
+        "ON k.copy = u.copy WHERE u.job = ?1 AND u.hash = ?2 AND k.hash = ?3";
+    enum { MISSING, TRUSTED, DOUBTED };
+    int64_t state = MISSING;
+    int outcome = database_number(database, find,
+                                  SQL_VALUES(SQL_TEXT(job), SQL_ID(*whole), SQL_ID(piece->hash)), &state);
+    *ret_is_held = state != MISSING;
+    if (outcome || state != DOUBTED || piece->size_bytes <= CONTENT_CHUNK_SIZE_MAX)
+        return outcome;
+    CLEANUP(buffer_deinit) struct buffer packed = {0}, scratch = {0};
+    struct effect_extent extent;
+    outcome = read_copy(database, SELECT_COPY "hash = ?1", SQL_VALUES(SQL_ID(piece->hash)), &packed, &extent);
+    struct reader list = reader_of(content_chunk_unpack(piece, buffer_view(&packed), &scratch));
+    for (*ret_is_held = reader_has_more(&list); !outcome && *ret_is_held && reader_has_more(&list);) {
+        const struct content_ref chunk = content_manifest_next(&list);
+        outcome = chunk_table_has_piece(database, job, whole, &chunk, ret_is_held);
+    }
+    return outcome;
+}
+
 int chunk_table_mark_failed(struct database *database, const char *job, struct bytes cause_record)
 {
     CLEANUP(cause_data_deinit) struct cause_data cause = cause_data_of(cause_record);

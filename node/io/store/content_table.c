@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/io/store/chunk_table.h"
 #include "node/io/store/pack_files.h"
 #include "node/io/store/schema.h"
 #include "node/os/disk_budget.h"
@@ -203,16 +204,24 @@ int content_table_expire(struct database *database, int64_t wall_ms)
 
 // --- writes ---
 
+// The unsigned upload with the former hash. A guest has only its own.
+#define IS_DRAFT                                                                                             \
+    CONTENT_TABLE_IS_INCOMPLETE "AND" IS_RESERVED "AND hash = ?10 AND owner IS NULL AND" IS_UNNEEDED         \
+                                "AND (length(?5) <> 4 OR account = ?5) "
+
 // Gives an unfinished upload its new name and size, if that fits. Sets `*ret_copy` only then.
 static int rename_upload(struct database *database, const struct effect_write *write, int64_t *ret_copy)
 {
     static const char find[] =
-        "SELECT row FROM content WHERE" CONTENT_TABLE_IS_INCOMPLETE "AND" IS_RESERVED
-        "AND hash = ?1 AND owner IS NULL AND" IS_UNNEEDED "AND guest_bytes <=" GUEST_BYTES_MAX("?2");
+        "SELECT row FROM content WHERE" IS_DRAFT "AND guest_bytes <=" GUEST_BYTES_MAX("?3");
+    // A fetch under each earlier name can have added chunks too.
+    static const char recount[] = "UPDATE content SET guest_bytes = max(guest_bytes, (SELECT "
+                                  "ifnull(sum(max(size, length(data))), 0) FROM chunk "
+                                  "WHERE copy = content.row)) WHERE" IS_DRAFT "AND" IS_GUESTS;
     struct effect_write growth = *write;
     int64_t copy = 0, size = 0;
-    int outcome = database_number(database, find,
-                                  SQL_VALUES(SQL_ID(write->record), SQL_NUMBER(write->size_bytes)), &copy);
+    int outcome = database_run(database, recount, VALUES_OF(write, 0));
+    outcome = outcome ? outcome : database_number(database, find, VALUES_OF(write, 0), &copy);
     outcome = outcome ? outcome
                       : database_number(database, "SELECT size FROM content WHERE row = ?1",
                                         SQL_VALUES(SQL_NUMBER(copy)), &size);
@@ -235,7 +244,7 @@ int content_table_reserve(struct database *database, const struct effect_write *
     static const char link[] =
         "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, "
         "is_complete = (SELECT" IS_COMPLETE "FROM content WHERE row = ?8) WHERE" THIS_USE
-        "AND copy IS NOT ?8 AND NOT is_complete";
+        "AND copy IS NOT ?8 AND (NOT is_complete OR size <> ?3 AND NOT is_pinned)";
     static const char charge[] = "UPDATE content SET" SET_RESERVED ", cost = ?9, used = ?6 WHERE row = ?8 "
                                  "AND (" CONTENT_TABLE_IS_ABSENT "OR" IS_UNNEEDED "AND" IS_USE_STALE ")";
     static const char adopt[] =
@@ -284,7 +293,11 @@ int content_table_pin(struct database *database, const struct effect_write *writ
     static const char unpin[] =
         "UPDATE content_use SET is_pinned = 0 WHERE row IN (SELECT row FROM" OTHER_PINS ")";
     static const char pin[] = "UPDATE content_use SET is_pinned = 1 WHERE" THIS_USE "AND NOT is_pinned";
-    int outcome = RUN_ALL(database, VALUES_OF(write, 0), age, unpin);
+    // Anyone can store a manifest as content of its own, which has the same hash.
+    static const char resize[] =
+        "UPDATE content_use SET size = ?3, copy = NULL, is_complete = 0 WHERE" THIS_USE
+        "AND ?3 AND size <> ?3";
+    int outcome = RUN_ALL(database, VALUES_OF(write, 0), age, unpin, resize);
     outcome = outcome ? outcome : charge_upload(database, write);
     return outcome ? outcome : RUN_ALL(database, VALUES_OF(write, 0), ADD_USE, pin, SET_OWNER);
 }
@@ -311,13 +324,16 @@ static int admit_guest(struct database *database, const struct effect_write *wri
         "UPDATE content SET guest_bytes = guest_bytes + ?3 WHERE row = ?1 AND NOT EXISTS "
         "(SELECT 1 FROM chunk WHERE hash = ?2 AND copy = ?1)";
     static const char judge[] =
-        "SELECT 1 + (" IS_GUESTS ") FROM content WHERE row = ?1 AND guest_bytes >" GUEST_BYTES_MAX("size");
+        "SELECT 1 + (account IS ?2) FROM content WHERE row = ?1 AND guest_bytes >" GUEST_BYTES_MAX("size");
     enum { FITS, EXCEEDS, EXCEEDS_OWN };
     const size_t cost_bytes = write->value.size + CONTENT_TABLE_CHUNK_BYTES;
     int64_t state = FITS;
     int outcome = database_run(database, count,
                                SQL_VALUES(SQL_NUMBER(copy), SQL_ID(write->record), SQL_NUMBER(cost_bytes)));
-    outcome = outcome ? outcome : database_number(database, judge, SQL_VALUES(SQL_NUMBER(copy)), &state);
+    outcome = outcome ? outcome
+                      : database_number(database, judge,
+                                        SQL_VALUES(SQL_NUMBER(copy), SQL_BYTES(bytes_of(&write->guest, 4))),
+                                        &state);
     *ret_is_admitted = state == FITS;
     return !outcome && state == EXCEEDS_OWN ? drop(database, copy, 0) : outcome;
 }
@@ -365,12 +381,11 @@ int content_table_read(struct result_set *set, const struct effect_query *query)
         set->database, "SELECT state FROM content WHERE ?3 IN (0, size) AND row =" THIS_COPY,
         SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_NUMBER(query->size_bytes)), &number);
     buffer_add_u8(&list, (uint8_t)number);
-    for (struct reader ids = reader_of(query->ids); !outcome && reader_has_more(&ids);) {
-        const struct bytes hash = reader_bytes(&ids, HASH_SIZE);
-        outcome =
-            database_number(set->database, "SELECT count(*) FROM chunk WHERE hash = ?3 AND copy =" THIS_COPY,
-                            SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_BYTES(hash)), &number);
-        buffer_add_u8(&list, (uint8_t)number);
+    for (struct reader pieces = reader_of(query->ids); !outcome && reader_has_more(&pieces);) {
+        const struct content_ref piece = content_manifest_next(&pieces);
+        bool is_held = false;
+        outcome = chunk_table_has_piece(set->database, query->job, &query->cause, &piece, &is_held);
+        buffer_add_u8(&list, is_held);
     }
     if (!outcome)
         result_set_emit_list(set, buffer_view(&list));

@@ -76,6 +76,12 @@ class GroupAccess(fleet_case.FleetCase):
         self.colleague("run", "lab/a", "--chain", status=fleet.FAILED)
         self.assertIn("retrying lab/b", self.colleague("retry", "lab/b", "--wait", status=fleet.FAILED))
         self.colleague("rm", "lab/b")
+        data = pathlib.Path(self.fleet.path("anna/data"))
+        data.write_bytes(os.urandom(6_000_000))
+        for _ in range(2):
+            self.colleague("add", "lab/c", "--user", "nobody", "--attach", str(data), "--", "wc", "-c", "data")
+            self.assertIn("6000000", self.colleague("run", "lab/c", "--wait") + self.colleague("logs", "lab/c"))
+            self.colleague("rm", "lab/c")
 
         one.run("restart")
         passphrase = self.fleet.path("anna/passphrase")

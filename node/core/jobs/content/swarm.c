@@ -426,8 +426,10 @@ static void scan(struct contents *contents, void *context, const struct bytes *r
         if (row->data[i])
             picker_add_held(&swarm->picker, swarm->cursor);
     for (size_t i = swarm->cursor; row && i < MIN_OF(swarm->picker.piece_count, swarm->cursor + SCAN_COUNT);
-         i++)
+         i++) {
         buffer_add(&ids, &swarm->picker.pieces[i].hash, HASH_SIZE);
+        buffer_add_u64(&ids, swarm->picker.pieces[i].size_bytes);
+    }
     if (ids.size)
         query_content(swarm, buffer_view(&ids), scan);
     else

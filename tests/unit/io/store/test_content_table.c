@@ -214,6 +214,63 @@ static void a_guest_stores_no_more_by_reserving_again(void **state)
     assert_false(is_reserved(1, SIZE));
 }
 
+static void nor_by_fetching_under_many_names(void **state)
+{
+    (void)state;
+    struct effect_write reservation = file("main/a", 1, 0);
+    reservation.guest = 1000;
+    submit(reservation, EFFECT_WRITE_CONTENT);
+    for (uint8_t i = 0; i < 3; i++) // as a fetch does
+        assert_true(write_as(0, 10 + i));
+    reservation.record = reservation.content;
+    reservation.content.b[0] = 2;
+    submit(reservation, EFFECT_WRITE_CONTENT);
+    assert_false(is_reserved(2, SIZE));
+}
+
+static void a_manifest_of_a_guest_proves_no_piece(void **state)
+{
+    (void)state;
+    enum { PART = CONTENT_CHUNK_SIZE_MAX };
+    CLEANUP(buffer_deinit) struct buffer packed = {0}, piece = {0};
+    buffer_add_u8(&packed, 0);
+    for (uint8_t i = 0; i < 2; i++) {
+        buffer_add(&packed, &(struct hash){{10 + i}}, HASH_SIZE);
+        buffer_add_u64(&packed, PART);
+    }
+    buffer_add(&piece, &(struct hash){{20}}, HASH_SIZE);
+    buffer_add_u64(&piece, 2 * PART);
+    struct effect_write write = file("main/a", 1, 0);
+    submit(write, EFFECT_WRITE_CONTENT);
+    write.guest = 1000;
+    write.record = (struct hash){{20}};
+    write.value = buffer_view(&packed);
+    submit(write, EFFECT_WRITE_CHUNK);
+    for (uint8_t count = 0; count <= 2; count++) {
+        uint8_t answer[2];
+        assert_true(!count || write_as(0, 9 + count));
+        ask(
+            (struct effect_query){
+                .kind = EFFECT_QUERY_CONTENT, .job = "main/a", .cause = {{1}}, .ids = buffer_view(&piece)},
+            answer, sizeof answer);
+        assert_int_equal(answer[1], count == 2);
+    }
+}
+
+static void a_copy_of_another_size_stands_in_for_no_upload_or_attachment(void **state)
+{
+    (void)state;
+    for (uint8_t number = 1; number <= 2; number++) {
+        struct effect_write write = file("main/a", number, 0);
+        assert_true(put(write));
+        write.size_bytes *= 2;
+        if (number == 2)
+            submit(write, EFFECT_WRITE_CONTENT_PIN);
+        submit(write, EFFECT_WRITE_CONTENT);
+        assert_true(is_reserved(number, write.size_bytes));
+    }
+}
+
 static void a_guest_cannot_end_a_transfer_of_the_node(void **state)
 {
     (void)state;
@@ -376,6 +433,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_guest_makes_way_for_the_node_and_for_smaller_guests, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_stores_no_more_by_reserving_again, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(nor_by_fetching_under_many_names, set_up, support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_manifest_of_a_guest_proves_no_piece, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_of_another_size_stands_in_for_no_upload_or_attachment, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_cannot_end_a_transfer_of_the_node, set_up,
                                         support_store_tear_down),
