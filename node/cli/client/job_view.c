@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "crdt/fair_share.h"
-#include "crdt/hlc_stamp.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
@@ -49,7 +48,7 @@ static int verify_reply(const struct client *client, const struct trust *trust,
             return COMMAND_FAILED;
     } else if (!transient_is_job(job->name)) {
         seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name),
-                   MIN_OF(job->stamp, stamp_of_wall_ms(clock_wall_ms())));
+                   trust_limit_stamp(trust, &ret_view->signed_.signer_id, job->stamp, clock_wall_ms()));
         if (job->version > 1)
             seen_raise_number(trust->seen, seen_key_of_version(job, &ret_view->signed_.signer_id),
                               job->version);

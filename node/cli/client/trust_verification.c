@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/root_keys.h"
 #include "crdt/table_record.h"
@@ -317,6 +318,14 @@ void trust_close_pause(struct trust_pause *pause)
     *pause = (struct trust_pause){0};
 }
 
+uint64_t trust_limit_stamp(const struct trust *trust, const struct node_id *signer, uint64_t stamp,
+                           int64_t known_ms)
+{
+    const int64_t limit_ms =
+        MIN_OF(MAX_OF(known_ms, stamp_wall_ms(stamp) - LIMIT_STAMP_AHEAD_MS), clock_wall_ms());
+    return share_key_is_restricted(&trust->log, signer) ? MIN_OF(stamp, stamp_of_wall_ms(limit_ms)) : stamp;
+}
+
 void trust_note_shown(const struct trust *trust, struct bytes record, int64_t known_ms)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -330,7 +339,7 @@ void trust_note_shown(const struct trust *trust, struct bytes record, int64_t kn
     if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
         return;
     seen_raise(trust->seen, seen_key(SEEN_SHOWN, fields.namespace_name, fields.name),
-               MIN_OF(fields.stamp, stamp_of_wall_ms(known_ms)));
+               trust_limit_stamp(trust, &envelope.signer, fields.stamp, known_ms));
     if (envelope.kind == ENVELOPE_DEFINITION && fields.body.definition.version > 1)
         seen_raise_number(trust->seen, seen_key_of_version(&fields.body.definition, &envelope.signer),
                           fields.body.definition.version);

@@ -11,6 +11,7 @@ import subprocess
 import control
 import fleet
 import fleet_case
+import store_files
 import needs
 import network
 
@@ -361,6 +362,17 @@ class Gate(fleet_case.FleetCase):
             for name in "job", "other":
                 node.run("history", name)
                 node.run("set", name, "--note", note)
+
+    def test_a_false_time_of_arrival_hides_no_change(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+
+        def backdate():
+            node.stop()
+            store_files.execute(node, "UPDATE audit SET arrived = arrived - 86400000")
+            node.start()
+        self.hide(lambda: node.run(*bob, "rm", "job"), backdate, lambda: node.run("history"))
+        self.refused("first", "set", "job", "--note", "x")
 
     def test_deletion_by_someone_else(self):
         self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
