@@ -133,6 +133,8 @@ class History(fleet_case.FleetCase):
         one.run("secret", "set", "word", "--node", "one", stdin="value")
         one.add("job", "--param", "P=marker", "--secret", "S=word", "--env-file", "/dev/null", "--", "true")
         self.assertIn("(variables: P, S from secret word, those in /dev/null)", changes(one, "job")[0]["detail"])
+        one.add("reader", "--collect", "/etc/hostname", "--attach", __file__, "--", "true")
+        fleet.wait_until(lambda: "true collecting /etc/hostname with files " in one.log_text(), 10, "so are files")
         one.run("run", "job", "--env", "LD_PRELOAD=marker")
         fleet.wait_until(lambda: re.search("requested a run of main/job with .*LD_PRELOAD", one.log_text()), 10, "so are those of a run")
         self.assertNotIn("marker", one.log_text())

@@ -162,6 +162,12 @@ static void describe_job(const struct definition *job, bool is_whole, struct buf
         buffer_add_format(out, " %s", job->shell ? job->shell : job->script);
     add_words("", job->argv, job->argument_count, out);
     job_text_side_commands(job, out);
+    add_words(" collecting", job->files.collect, job->files.collect_count, out);
+    if (job->files.attached.size_bytes) {
+        char hash[2 * HASH_SIZE + 1];
+        hex_encode(&job->files.attached.hash, HASH_SIZE, hash);
+        buffer_add_format(out, " with files %.32s", hash);
+    }
     for (size_t i = 0; is_whole && i < job->environment_count; i++)
         buffer_add_format(out, "%s %s=%s", i ? "" : " with", job->environment[i].key,
                           job->environment[i].value);
