@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "crdt/fair_share.h"
+#include "crdt/hlc_stamp.h"
+#include "node/cli/client/shown_versions.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
@@ -35,7 +37,7 @@ static int verify_reply(const struct client *client, const struct trust *trust,
                                  "it, or use another node",
                                  name_short_job(row->job));
         if (row->incarnation) // so the deletion was verified
-            trust_note_shown(trust, row->deletion, clock_wall_ms());
+            shown_add(trust, row->deletion);
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
@@ -48,7 +50,8 @@ static int verify_reply(const struct client *client, const struct trust *trust,
             return COMMAND_FAILED;
     } else if (!transient_is_job(job->name)) {
         seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name),
-                   trust_limit_stamp(trust, &ret_view->signed_.signer_id, job->stamp, clock_wall_ms()));
+                   MIN_OF(job->stamp, stamp_of_wall_ms(clock_wall_ms()))); // which the next edit must reach
+        shown_add(trust, row->definition);
         if (job->version > 1)
             seen_raise_number(trust->seen, seen_key_of_version(job, &ret_view->signed_.signer_id),
                               job->version);

@@ -47,7 +47,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_ATTACHED = 24,      // by the hash of attached files that the user has signed; the mark is 1
     SEEN_PATHS = 25,         // like SEEN_EXCLUDES, for the paths of an upload
     SEEN_FOREIGN_PATHS = 26, // by job; odd from an export of others' paths or excludes until a confirmation
-    SEEN_SHOWN = 27,         // by job, the stamp of a version or deletion of any key, from a listing
+    SEEN_SHOWN = 27,         // see shown_versions.h
 };
 
 struct definition;

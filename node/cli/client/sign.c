@@ -13,6 +13,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/client/seen_versions.h"
+#include "node/cli/client/shown_versions.h"
 #include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
@@ -517,6 +518,8 @@ static int draft_definition(const struct signer *signer, struct definition *defi
         definition->version =
             outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),
                         definition->incarnation, definition->version, definition->stamp);
+    if (!is_dry_run(signer))
+        shown_waive(signer->trust, definition);
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
     while (out->size > envelope_body_max(ENVELOPE_DEFINITION) && definition->selection_count) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "crdt/fair_share.h"
+#include "node/cli/client/shown_versions.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/print.h"
@@ -62,8 +63,7 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
     const uint64_t highest = MAX_OF(seen_get(trust->seen, seen_key_of_version(job, &version->signer_id)),
                                     seen_get(trust->seen, seen_key_of_version(job, &(struct node_id){{0}})));
     origin.is_outdated =
-        job->version < highest ||
-        job->stamp < seen_get(trust->seen, seen_key(SEEN_SHOWN, job->namespace_name, job->name)) ||
+        job->version < highest || shown_outranks(trust, job) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name)) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, job->namespace_name, job->name));
     return origin;

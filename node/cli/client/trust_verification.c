@@ -6,8 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/fair_share.h"
-#include "crdt/hlc_stamp.h"
 #include "crdt/root_keys.h"
 #include "crdt/table_record.h"
 #include "node/cli/client/directory_location.h"
@@ -16,7 +14,6 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/record/incarnation.h"
-#include "proto/record/transient_job.h"
 
 static int read_pin_in(const char *path, struct pin *ret_pin)
 {
@@ -316,33 +313,6 @@ void trust_close_pause(struct trust_pause *pause)
 {
     arena_deinit(&pause->arena);
     *pause = (struct trust_pause){0};
-}
-
-uint64_t trust_limit_stamp(const struct trust *trust, const struct node_id *signer, uint64_t stamp,
-                           int64_t known_ms)
-{
-    const int64_t limit_ms =
-        MIN_OF(MAX_OF(known_ms, stamp_wall_ms(stamp) - LIMIT_STAMP_AHEAD_MS), clock_wall_ms());
-    return share_key_is_restricted(&trust->log, signer) ? MIN_OF(stamp, stamp_of_wall_ms(limit_ms)) : stamp;
-}
-
-void trust_note_shown(const struct trust *trust, struct bytes record, int64_t known_ms)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct envelope envelope;
-    struct table_record_fields fields;
-    if (envelope_parse(record, &envelope) ||
-        (envelope.kind != ENVELOPE_DEFINITION && envelope.kind != ENVELOPE_DELETE) ||
-        table_record_read(&envelope, &arena, &fields) || fields.is_secret || transient_is_job(fields.name))
-        return;
-    const struct permission_request request = table_record_request(&fields);
-    if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
-        return;
-    seen_raise(trust->seen, seen_key(SEEN_SHOWN, fields.namespace_name, fields.name),
-               trust_limit_stamp(trust, &envelope.signer, fields.stamp, known_ms));
-    if (envelope.kind == ENVELOPE_DEFINITION && fields.body.definition.version > 1)
-        seen_raise_number(trust->seen, seen_key_of_version(&fields.body.definition, &envelope.signer),
-                          fields.body.definition.version);
 }
 
 bool trust_proves_incarnation(const struct trust *trust, const char *job, struct bytes envelope,

@@ -62,14 +62,6 @@ struct trust_definition {
 // Verifies and decodes a definition that the agent returned for `job` ("namespace/name").
 int trust_open_definition(const struct trust *trust, const char *job, struct bytes envelope,
                           struct trust_definition *ret) WARN_UNUSED;
-// Returns the stamp to remember for a record that is said to have existed at the Unix time `known_ms`. The
-// fleet's clock follows no restricted key, so such a key's later stamp would cast doubt on the record's
-// successor. The agent chooses `known_ms`, so it takes off at most LIMIT_STAMP_AHEAD_MS.
-uint64_t trust_limit_stamp(const struct trust *trust, const struct node_id *signer, uint64_t stamp,
-                           int64_t known_ms);
-// Remembers that the user has seen this verified record, if it is an authorized version or deletion of a job.
-// The gate then doubts older versions (sign_gate.h).
-void trust_note_shown(const struct trust *trust, struct bytes record, int64_t known_ms);
 void trust_close_definition(struct trust_definition *definition);
 
 struct trust_request {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crdt/root_keys.h"
+#include "node/cli/client/shown_versions.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/audit/change_text.h"
 #include "node/cli/commands/audit/present_state.h"
@@ -130,8 +131,8 @@ static void add_row(struct listing *listing, const struct change *change, const 
     const struct print_text name =
         change_signer_name(&listing->list.session->trust, &change->entry.envelope.signer);
     listing->count++;
-    if (change->is_verified && !text->has_lost)
-        trust_note_shown(&listing->list.session->trust, change->entry.envelope.raw, change->arrived_ms);
+    if (change->is_verified)
+        shown_add(&listing->list.session->trust, change->entry.envelope.raw);
     RESULT_ADD(listing->rows, row_document(change, text, name.text),
                print_row(listing, change, text, name.text));
 }
