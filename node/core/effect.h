@@ -103,6 +103,7 @@ struct effect_write {
     struct node_id account;
     uint32_t guest; // a user id, or 0
     uint32_t guests_use_size;
+    bool is_upload; // a client supplies the content, instead of asking for it
     bool is_file;
     struct effect_extent { // set by the store, in place of `value`, once a chunk is in a file
         uint32_t pack, offset, size;

@@ -169,13 +169,25 @@ void content_chunk_pack(struct bytes chunk, struct buffer *out)
     out->data[start] = out->size - start <= chunk.size;
 }
 
-struct bytes content_chunk_unpack(const struct content_ref *ref, struct bytes packed, struct buffer *scratch)
+static struct bytes unpack(struct bytes packed, struct buffer *scratch)
 {
     struct reader reader = reader_of(packed);
     const bool is_compressed = reader_u8(&reader);
     struct bytes chunk = reader.rest;
     if (!chunk.size || (is_compressed && !compression_unpack(reader.rest, scratch, &chunk)))
         return (struct bytes){0};
+    return chunk;
+}
+
+bool content_chunk_is_damaged(const struct content_ref *ref, struct bytes packed)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    return !content_chunk_matches(ref, unpack(packed, &scratch));
+}
+
+struct bytes content_chunk_unpack(const struct content_ref *ref, struct bytes packed, struct buffer *scratch)
+{
+    const struct bytes chunk = unpack(packed, scratch);
     const bool fits = ref->size_bytes > CONTENT_CHUNK_SIZE_MAX
                           ? content_manifest_is_valid(chunk, ref->size_bytes)
                           : chunk.size == ref->size_bytes;

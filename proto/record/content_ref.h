@@ -59,6 +59,9 @@ void content_chunk_pack(struct bytes chunk, struct buffer *out);
 // is empty.
 struct bytes content_chunk_unpack(const struct content_ref *ref, struct bytes packed, struct buffer *scratch);
 bool content_chunk_matches(const struct content_ref *ref, struct bytes chunk); // compares the hash
+// Returns true if `packed` does not have the hash of `ref`. Its size is left aside: whoever asks can name a
+// false one.
+bool content_chunk_is_damaged(const struct content_ref *ref, struct bytes packed);
 
 bool content_manifest_is_valid(struct bytes manifest,
                                uint64_t size_bytes);               // true if its chunks add up to that size

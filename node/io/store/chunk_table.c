@@ -91,26 +91,27 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
     return outcome;
 }
 
-int chunk_table_has_piece(struct database *database, const char *job, const struct hash *whole,
-                          const struct content_ref *piece, bool *ret_is_held)
+int chunk_table_has_tree(struct database *database, const struct chunk_copy *copy,
+                         const struct content_ref *top, unsigned depth, bool *ret_is_held)
 {
-    static const char find[] =
-        "SELECT 1 + (guest_bytes > 0) FROM content_use u JOIN content c ON c.row = u.copy JOIN chunk k "
-        "ON k.copy = u.copy WHERE u.job = ?1 AND u.hash = ?2 AND k.hash = ?3";
-    enum { MISSING, TRUSTED, DOUBTED };
-    int64_t state = MISSING;
+    static const char find[] = "SELECT 1 FROM content_use u JOIN chunk k ON k.copy = u.copy WHERE u.job = ?1 "
+                               "AND u.hash = ?2 AND k.hash = ?3";
+    int64_t is_stored = 0;
     int outcome = database_number(database, find,
-                                  SQL_VALUES(SQL_TEXT(job), SQL_ID(*whole), SQL_ID(piece->hash)), &state);
-    *ret_is_held = state != MISSING;
-    if (outcome || state != DOUBTED || piece->size_bytes <= CONTENT_CHUNK_SIZE_MAX)
+                                  SQL_VALUES(SQL_TEXT(copy->job), SQL_ID(copy->content), SQL_ID(top->hash)),
+                                  &is_stored);
+    *ret_is_held = is_stored;
+    if (outcome || !is_stored || !depth || top->size_bytes <= CONTENT_CHUNK_SIZE_MAX)
         return outcome;
     CLEANUP(buffer_deinit) struct buffer packed = {0}, scratch = {0};
     struct effect_extent extent;
-    outcome = read_copy(database, SELECT_COPY "hash = ?1", SQL_VALUES(SQL_ID(piece->hash)), &packed, &extent);
-    struct reader list = reader_of(content_chunk_unpack(piece, buffer_view(&packed), &scratch));
+    outcome = read_copy(database, SELECT_COPY "hash = ?1", SQL_VALUES(SQL_ID(top->hash)), &packed, &extent);
+    struct reader list = reader_of(content_chunk_unpack(top, buffer_view(&packed), &scratch));
     for (*ret_is_held = reader_has_more(&list); !outcome && *ret_is_held && reader_has_more(&list);) {
-        const struct content_ref chunk = content_manifest_next(&list);
-        outcome = chunk_table_has_piece(database, job, whole, &chunk, ret_is_held);
+        const struct content_ref part = content_manifest_next(&list);
+        *ret_is_held = depth > 1 || part.size_bytes <= CONTENT_CHUNK_SIZE_MAX;
+        if (*ret_is_held)
+            outcome = chunk_table_has_tree(database, copy, &part, depth - 1, ret_is_held);
     }
     return outcome;
 }

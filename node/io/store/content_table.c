@@ -236,15 +236,20 @@ static int rename_upload(struct database *database, const struct effect_write *w
                    "UPDATE content SET hash = ?2, size = ?3, cost = ?9 WHERE row = ?8");
 }
 
+#define LINK                                                                                                 \
+    "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, "                                          \
+    "is_complete = (SELECT" IS_COMPLETE "FROM content WHERE row = ?8) WHERE" THIS_USE                        \
+    "AND copy IS NOT ?8 AND "
+
 // Content that is needed and complete causes no write, because each run reserves its files.
 int content_table_reserve(struct database *database, const struct effect_write *write)
 {
     static const char find[] = "SELECT row FROM content WHERE size = ?3 AND (row =" THIS_COPY
                                "OR hash = ?2 AND owner = ?4) ORDER BY state DESC, row =" THIS_COPY "DESC";
-    static const char link[] =
-        "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, "
-        "is_complete = (SELECT" IS_COMPLETE "FROM content WHERE row = ?8) WHERE" THIS_USE
-        "AND copy IS NOT ?8 AND (NOT is_complete OR size <> ?3 AND NOT is_pinned)";
+    // Only an upload shows that a complete copy of another size is not the content meant. A fetch may have a
+    // typo.
+    const char *link =
+        write->is_upload ? LINK "(NOT is_complete OR size <> ?3 AND NOT is_pinned)" : LINK "NOT is_complete";
     static const char charge[] = "UPDATE content SET" SET_RESERVED ", cost = ?9, used = ?6 WHERE row = ?8 "
                                  "AND (" CONTENT_TABLE_IS_ABSENT "OR" IS_UNNEEDED "AND" IS_USE_STALE ")";
     static const char adopt[] =
@@ -281,6 +286,19 @@ int content_table_complete(struct database *database, const struct effect_write 
         "UPDATE content SET" SET_COMPLETE ", used = min(?6, ifnull((SELECT max(last) FROM item "
         "WHERE" IS_COLLECTED "AND files = content.hash AND job = ?1), ?6)), "
         "chunks = (SELECT count(*) FROM chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
+    // A guest can replace the copy while its fetch is on its way, so the core's word is not enough then.
+    static const char judge[] =
+        "SELECT 1 + (guest_bytes > 0) FROM content WHERE size = ?3 AND row =" THIS_COPY;
+    enum { OTHER, TRUSTED, DOUBTED };
+    int64_t state = OTHER;
+    int outcome = database_number(database, judge, VALUES_OF(write, 0), &state);
+    bool is_whole = state != OTHER;
+    if (!outcome && is_whole && (state == DOUBTED || write->guest))
+        outcome = chunk_table_has_tree(database, &(struct chunk_copy){write->job, write->content},
+                                       &(struct content_ref){write->content, write->size_bytes},
+                                       CONTENT_DEPTH, &is_whole);
+    if (outcome || !is_whole)
+        return outcome;
     return RUN_ALL(database, VALUES_OF(write, 0), seal,
                    "UPDATE content_use SET is_complete = 1 WHERE copy =" THIS_COPY);
 }
@@ -381,10 +399,17 @@ int content_table_read(struct result_set *set, const struct effect_query *query)
         set->database, "SELECT state FROM content WHERE ?3 IN (0, size) AND row =" THIS_COPY,
         SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_NUMBER(query->size_bytes)), &number);
     buffer_add_u8(&list, (uint8_t)number);
+    // A piece's manifest is written after its chunks, and so vouches for them, unless a guest may have
+    // written it.
+    int64_t is_doubted = 0;
+    if (!outcome && query->ids.size)
+        outcome = database_number(set->database, "SELECT guest_bytes FROM content WHERE row =" THIS_COPY,
+                                  SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause)), &is_doubted);
     for (struct reader pieces = reader_of(query->ids); !outcome && reader_has_more(&pieces);) {
         const struct content_ref piece = content_manifest_next(&pieces);
         bool is_held = false;
-        outcome = chunk_table_has_piece(set->database, query->job, &query->cause, &piece, &is_held);
+        outcome = chunk_table_has_tree(set->database, &(struct chunk_copy){query->job, query->cause}, &piece,
+                                       is_doubted ? 1 : 0, &is_held);
         buffer_add_u8(&list, is_held);
     }
     if (!outcome)

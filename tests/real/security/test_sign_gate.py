@@ -374,6 +374,33 @@ class Gate(fleet_case.FleetCase):
         self.hide(lambda: node.run(*bob, "rm", "job"), backdate, lambda: node.run("history"))
         self.refused("first", "set", "job", "--note", "x")
 
+    def test_a_row_that_is_called_superseded_is_remembered_and_one_answer_settles_it(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+        node.stop()
+        store_files.execute(node, "CREATE TABLE kept AS SELECT id FROM record")
+        node.start()
+        for word in "second", "third", "fourth":
+            node.run(*bob, "set", "job", "--", "echo", word)
+        node.stop()  # its history keeps bob's edits
+        store_files.execute(node, "DELETE FROM record WHERE kind = 32 AND id NOT IN (SELECT id FROM kept)")
+        node.start()
+        self.assertIn("superseded", node.run("history", "job").stdout)
+        node.run("set", "job", "--note", "x", *self.refused("first", "set", "job", "--note", "x"))
+        node.run("history", "job")
+        node.run("set", "job", "--note", "y")
+
+    def test_a_false_size_is_no_damage_and_loses_no_files(self):
+        node = self.node
+        for name in "old", "new":
+            pathlib.Path(self.fleet.path("data")).write_bytes(os.urandom(100_000))
+            node.run("set", "job", "--attach", self.fleet.path("data"))
+            if name == "old":
+                hash_, size = re.search(r"([0-9a-f]{64})-(\d+)", node.run("export", "job").stdout).groups()
+        node.run("fetch", "job", "--content", f"{hash_}-{int(size) + 1}", self.fleet.path("wrong"), status=fleet.FAILED)
+        node.run("fetch", "job", "--content", f"{hash_}-{size}", self.fleet.path("right"))
+        node.run("status")
+
     def test_deletion_by_someone_else(self):
         self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
         self.node.run("revert", "job", *self.refused("first", "revert", "job"))

@@ -41,7 +41,7 @@ struct upload {
 static void on_chunk(void *context, struct bytes chunk)
 {
     struct upload *upload = context;
-    content_put_chunk(upload->contents, &upload->request, chunk, 0);
+    content_put_chunk(upload->contents, &upload->request, chunk);
 }
 
 struct sim_content sim_content_upload(struct sim_node *node, const char *job, struct bytes data)

@@ -90,6 +90,8 @@ static void say_command(struct change_text *out, const struct definition *job)
     say_words(out, "on ", job->selectors, job->selector_count);
     say_words(out, "not on ", job->not_nodes, job->not_node_count);
     say_words(out, "sending ", job->files.sources, job->files.source_count);
+    if (job->files.attached.size_bytes && !job->files.source_count)
+        SAY(out, "%s", "sending unnamed files");
     say_words(out, "without ", job->files.excludes, job->files.exclude_count);
     say_words(out, "collecting ", job->files.collect, is_download ? 0 : job->files.collect_count);
     SAY(out, "as %s:", job->user);

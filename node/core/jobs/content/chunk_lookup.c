@@ -240,7 +240,7 @@ static void verify(struct contents *contents, struct chunk_lookup *lookup, const
         lookup->on_done(contents, lookup, plain, packed);
         return;
     }
-    if (packed.size) {
+    if (packed.size && content_chunk_is_damaged(&lookup->chunk, packed)) {
         lookup->is_damaged |= is_local;
         data_problems_note_damage(contents, lookup->request->job, node);
     }

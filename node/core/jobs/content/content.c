@@ -61,12 +61,12 @@ void content_deinit(struct contents *contents)
 // --- writing ---
 
 static void write_packed(struct contents *contents, const struct content_request *of, struct hash hash,
-                         struct bytes packed, bool can_wait, uint32_t guest)
+                         struct bytes packed, bool can_wait)
 {
     outbox_write(&contents->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_CHUNK,
                                                                  .class = EFFECT_WRITE_MUST,
                                                                  .can_wait = can_wait,
-                                                                 .guest = guest,
+                                                                 .guest = of->is_upload ? of->guest : 0,
                                                                  .job = of->job,
                                                                  .content = of->whole,
                                                                  .is_file = !of->is_payload,
@@ -74,12 +74,11 @@ static void write_packed(struct contents *contents, const struct content_request
                                                                  .value = packed});
 }
 
-void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk,
-                       uint32_t guest)
+void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk)
 {
     CLEANUP(buffer_deinit) struct buffer packed = {0};
     content_chunk_pack(chunk, &packed);
-    write_packed(contents, of, content_chunk_hash(chunk), buffer_view(&packed), false, guest);
+    write_packed(contents, of, content_chunk_hash(chunk), buffer_view(&packed), false);
 }
 
 struct destination {
@@ -90,7 +89,7 @@ struct destination {
 static void on_cut(void *context, struct bytes chunk)
 {
     const struct destination *to = context;
-    content_put_chunk(to->contents, to->of, chunk, 0);
+    content_put_chunk(to->contents, to->of, chunk);
 }
 
 static struct content_ref put_all(struct destination to, struct bytes data)
@@ -157,7 +156,7 @@ static void finish_when_durable(struct contents *contents, struct content_transf
         return;
     }
     if (transfer->parts)
-        content_put_chunk(contents, &transfer->request, buffer_view(&transfer->manifest), 0);
+        content_put_chunk(contents, &transfer->request, buffer_view(&transfer->manifest));
     transfer->ticket = contents->self->outbox.ticket;
     *APPEND(storing->items, storing->count, storing->capacity) = transfer;
     timer_start(&contents->self->timers, &transfer->disk_timer, contents->self->now_ms + DISK_MS,
@@ -182,7 +181,7 @@ static void keep(struct contents *contents, struct content_transfer *transfer,
     transfer->result.downloaded_bytes += lookup->asked_count ? packed.size : 0;
     if (packed.size && can_write && (transfer->is_fetch || lookup->is_damaged))
         write_packed(contents, &transfer->request, lookup->chunk.hash, packed,
-                     transfer->is_fetch && transfer->parts, 0);
+                     transfer->is_fetch && transfer->parts);
 }
 
 static void on_part(struct contents *contents, struct chunk_lookup *lookup, struct bytes plain,

@@ -30,9 +30,7 @@ void content_deinit(struct contents *contents); // calls no callback
 // durable when the outbox's present ticket is.
 struct content_ref content_put(struct contents *contents, const struct job *job, struct bytes data);
 struct content_ref content_put_files(struct contents *contents, const struct job *job, struct bytes data);
-// `guest` is the member of `agent --group` that has supplied the chunk unverified, or 0.
-void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk,
-                       uint32_t guest);
+void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk);
 // Makes a durable local copy. Returns an id, which is not 0.
 uint64_t content_fetch(struct contents *contents, const struct content_request *request,
                        content_callback *on_done, void *context);

@@ -196,7 +196,8 @@ static void on_reserved(struct contents *contents, void *context, const struct b
                               &(struct content_request){.job = session->job,
                                                         .ref = session->content,
                                                         .former = session->former,
-                                                        .guest = session->guest},
+                                                        .guest = session->guest,
+                                                        .is_upload = true},
                               on_reserved, session);
         return;
     }
@@ -233,8 +234,11 @@ static bool put_chunk(struct contents *contents, struct content_session *session
     session->unmarked_bytes += cost_bytes;
     if (contents->self->storage == EVENT_STORAGE_OK)
         content_put_chunk(contents,
-                          &(struct content_request){.job = session->job, .whole = session->content.hash},
-                          chunk, session->guest);
+                          &(struct content_request){.job = session->job,
+                                                    .whole = session->content.hash,
+                                                    .guest = session->guest,
+                                                    .is_upload = true},
+                          chunk);
     return true;
 }
 
@@ -325,6 +329,7 @@ static void begin(struct contents *contents, struct content_session *session,
     session->written_bytes = renames ? session->written_bytes : 0;
     if (renames || request->action == CONTROL_CONTENT_RESERVE) {
         session->state = SESSION_RESERVING;
+        wanted.is_upload = true;
         content_state_reserve(contents, &wanted, on_reserved, session);
     } else if (request->action == CONTROL_CONTENT_READ) {
         session->state = SESSION_READING;

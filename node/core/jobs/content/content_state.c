@@ -102,6 +102,7 @@ void content_state_write(struct contents *contents, enum effect_write_kind kind,
                                         .signer = request->owner,
                                         .account = account_of(contents, request),
                                         .guest = request->guest,
+                                        .is_upload = request->is_upload,
                                         .after_ms = is_gone ? 0 : contents->self->wall_ms,
                                         .value = buffer_view(&in_use.by_node),
                                         .guests_use_size = (uint32_t)in_use.by_guests.size});

@@ -38,6 +38,7 @@ struct content_request {
     bool is_payload;      // set by content.c, which then fills in `whole`
     struct node_id owner; // the key that has attached it, whose other content may supply chunks; or zero
     uint32_t guest;       // the user id, if only a guest on the control socket has asked for it; otherwise 0
+    bool is_upload;       // see struct effect_write
 };
 
 struct content_in_use { // hashes

@@ -264,11 +264,30 @@ static void a_copy_of_another_size_stands_in_for_no_upload_or_attachment(void **
         struct effect_write write = file("main/a", number, 0);
         assert_true(put(write));
         write.size_bytes *= 2;
-        if (number == 2)
+        submit(write, EFFECT_WRITE_CONTENT); // a fetch with a typo
+        assert_true(has("main/a", number));
+        write.is_upload = number == 1;
+        if (!write.is_upload)
             submit(write, EFFECT_WRITE_CONTENT_PIN);
         submit(write, EFFECT_WRITE_CONTENT);
         assert_true(is_reserved(number, write.size_bytes));
     }
+}
+
+static void a_guest_seals_only_a_copy_that_has_the_content(void **state)
+{
+    (void)state;
+    struct effect_write write = file("main/a", 1, 0);
+    write.guest = 1000;
+    submit(write, EFFECT_WRITE_CONTENT);
+    submit(write, EFFECT_WRITE_CONTENT_COMPLETE);
+    assert_true(is_reserved(1, SIZE) && write_as(0, 1));
+    write.size_bytes--;
+    submit(write, EFFECT_WRITE_CONTENT_COMPLETE);
+    assert_true(is_reserved(1, SIZE));
+    write.size_bytes++;
+    submit(write, EFFECT_WRITE_CONTENT_COMPLETE);
+    assert_true(has("main/a", 1));
 }
 
 static void a_guest_cannot_end_a_transfer_of_the_node(void **state)
@@ -438,6 +457,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_manifest_of_a_guest_proves_no_piece, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_copy_of_another_size_stands_in_for_no_upload_or_attachment, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_guest_seals_only_a_copy_that_has_the_content, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_cannot_end_a_transfer_of_the_node, set_up,
                                         support_store_tear_down),
