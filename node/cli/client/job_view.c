@@ -37,7 +37,7 @@ static int verify_reply(const struct client *client, const struct trust *trust,
                                  "it, or use another node",
                                  name_short_job(row->job));
         if (row->incarnation) // so the deletion was verified
-            shown_add(trust, row->deletion);
+            shown_add(trust, row->deletion, false);
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
@@ -51,7 +51,7 @@ static int verify_reply(const struct client *client, const struct trust *trust,
     } else if (!transient_is_job(job->name)) {
         seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name),
                    MIN_OF(job->stamp, stamp_of_wall_ms(clock_wall_ms()))); // which the next edit must reach
-        shown_add(trust, row->definition);
+        shown_add(trust, row->definition, false);
         if (job->version > 1)
             seen_raise_number(trust->seen, seen_key_of_version(job, &ret_view->signed_.signer_id),
                               job->version);

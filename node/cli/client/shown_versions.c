@@ -4,37 +4,30 @@
 #include "node/cli/output/print.h"
 #include "proto/record/transient_job.h"
 
-// The marks of a job are its highest incarnation (level 0), and the highest version of each incarnation (that
-// level).
+enum level { INCARNATION, VERSION, STAMP, LEVEL_COUNT };
+
 struct rank {
     const char *namespace_name, *name;
-    uint64_t level, value;
+    uint64_t values[LEVEL_COUNT];
 };
 
-static const char ANY[] = "any", WAIVED[] = "waived";
-
-static struct hash key_of(const struct rank *rank, const char *holder)
+// A mark holds the highest value at its level, among the records that agree at the levels before it.
+static struct hash key_of(const struct rank *rank, size_t level, bool is_waiver)
 {
-    AUTO_FREE char *name = print_new("%s %llu %s", rank->name, (unsigned long long)rank->level, holder);
-    return seen_key(SEEN_SHOWN, rank->namespace_name, name);
+    CLEANUP(buffer_deinit) struct buffer name = {0};
+    buffer_add_format(&name, "%s %d", rank->name, is_waiver);
+    for (size_t i = 0; i < level; i++)
+        buffer_add_format(&name, " %llu", (unsigned long long)rank->values[i]);
+    buffer_add_u8(&name, 0);
+    return seen_key(SEEN_SHOWN, rank->namespace_name, (const char *)name.data);
 }
 
-static struct hash key_of_grant(const struct rank *rank, const struct authority_log_operator *signer)
+static struct rank rank_of(const struct definition *job)
 {
-    return key_of(
-        rank,
-        print_format("%s %zu", print_hex(&signer->id, sizeof signer->id).text, signer->grant_count).text);
+    return (struct rank){job->namespace_name, job->name, {job->incarnation, job->version, job->stamp}};
 }
 
-static void add(const struct trust *trust, struct rank rank, const struct authority_log_operator *signer)
-{
-    if (rank.value <= 1) // outranks nothing
-        return;
-    seen_raise_number(trust->seen, key_of(&rank, ANY), rank.value);
-    seen_raise_number(trust->seen, key_of_grant(&rank, signer), rank.value);
-}
-
-void shown_add(const struct trust *trust, struct bytes record)
+void shown_add(const struct trust *trust, struct bytes record, bool with_stamp)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
@@ -43,44 +36,45 @@ void shown_add(const struct trust *trust, struct bytes record)
         (envelope.kind != ENVELOPE_DEFINITION && envelope.kind != ENVELOPE_DELETE) ||
         table_record_read(&envelope, &arena, &job) || job.is_secret || transient_is_job(job.name))
         return;
-    const struct permission_request request = table_record_request(&job);
-    const struct authority_log_operator *signer = authority_log_find_operator(&trust->log, &envelope.signer);
-    if (!signer || !permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
+    const struct public_key *key = authority_log_find_key(&trust->log, &envelope.signer);
+    if (!key)
         return;
-    add(trust, (struct rank){job.namespace_name, job.name, 0, job.incarnation}, signer);
-    if (envelope.kind == ENVELOPE_DEFINITION)
-        add(trust, (struct rank){job.namespace_name, job.name, job.incarnation, job.body.definition.version},
-            signer);
+    const struct record_id id = envelope_id(&envelope, &trust->log.fleet, key);
+    struct permission_request request = table_record_request(&job);
+    request.record = &id.hash; // a revocation may have kept it
+    if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
+        return;
+    const struct rank rank = envelope.kind == ENVELOPE_DEFINITION
+                                 ? rank_of(&job.body.definition)
+                                 : (struct rank){job.namespace_name, job.name, {job.incarnation}};
+    for (size_t level = 0; level < (with_stamp ? LEVEL_COUNT : STAMP); level++)
+        if (rank.values[level] > 1) // the first outranks nothing
+            seen_raise_number(trust->seen, key_of(&rank, level, false),
+                              MIN_OF(rank.values[level], (uint64_t)INT64_MAX));
 }
 
-static bool is_outranked(const struct trust *trust, struct rank rank)
+// Returns the mark at this level if it outranks `rank` and is not waived, otherwise 0.
+static uint64_t find_higher(const struct trust *trust, const struct rank *rank, size_t level)
 {
-    const uint64_t highest = seen_get(trust->seen, key_of(&rank, ANY)); // spares most jobs the search
-    const uint64_t floor = MAX_OF(rank.value, seen_get(trust->seen, key_of(&rank, WAIVED)));
-    for (size_t i = 0; highest > floor && i < trust->log.operator_count; i++) {
-        const struct authority_log_operator *signer = &trust->log.operators[i];
-        if (!signer->is_revoked && seen_get(trust->seen, key_of_grant(&rank, signer)) > floor)
-            return true;
-    }
-    return false;
-}
-
-static struct rank rank_of(const struct definition *job, bool is_version)
-{
-    return (struct rank){job->namespace_name, job->name, is_version ? job->incarnation : 0,
-                         is_version ? job->version : job->incarnation};
+    const uint64_t mark = seen_get(trust->seen, key_of(rank, level, false));
+    return mark > rank->values[level] && mark > seen_get(trust->seen, key_of(rank, level, true)) ? mark : 0;
 }
 
 bool shown_outranks(const struct trust *trust, const struct definition *job)
 {
-    return is_outranked(trust, rank_of(job, false)) || is_outranked(trust, rank_of(job, true));
+    const struct rank rank = rank_of(job);
+    for (size_t level = 0; level < LEVEL_COUNT; level++)
+        if (find_higher(trust, &rank, level))
+            return true;
+    return false;
 }
 
 void shown_waive(const struct trust *trust, const struct definition *job)
 {
-    for (int is_version = 0; is_version < 2; is_version++) {
-        const struct rank rank = rank_of(job, is_version);
-        if (is_outranked(trust, rank))
-            seen_raise_number(trust->seen, key_of(&rank, WAIVED), seen_get(trust->seen, key_of(&rank, ANY)));
+    const struct rank rank = rank_of(job);
+    for (size_t level = 0; level < LEVEL_COUNT; level++) {
+        const uint64_t mark = find_higher(trust, &rank, level);
+        if (mark)
+            seen_raise_number(trust->seen, key_of(&rank, level, true), mark);
     }
 }

@@ -518,7 +518,7 @@ static int draft_definition(const struct signer *signer, struct definition *defi
         definition->version =
             outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),
                         definition->incarnation, definition->version, definition->stamp);
-    if (!is_dry_run(signer))
+    if (origin->is_outdated && !is_dry_run(signer))
         shown_waive(signer->trust, definition);
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);

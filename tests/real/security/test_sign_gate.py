@@ -390,6 +390,32 @@ class Gate(fleet_case.FleetCase):
         node.run("history", "job")
         node.run("set", "job", "--note", "y")
 
+    def test_neither_a_new_grant_nor_a_tie_erases_what_was_shown(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+        node.add("tied", "--", "echo", "first")
+        ann = ("--keys", self.fleet.path("none"), "--operator", node.operator("ann"))
+        self.hide(lambda: node.run(*bob, "set", "job", "--", "echo", "second"), "history job")
+        node.run("key", "grant", "bob", "--expires", "60d")
+        self.refused("first", "set", "job", "--note", "x")
+
+        copy = self.fleet.path("before-the-tie")
+        node.stop()
+        subprocess.run(["cp", "-a", node.directory, copy], check=True)
+        node.start()
+        node.run(*ann, "set", "tied", "--", "echo", "loser")
+        node.stop()
+        os.rename(node.directory, self.fleet.path("loser"))
+        os.rename(copy, node.directory)
+        node.start()
+        node.run(*bob, "set", "tied", "--", "echo", "winner")
+        node.run("history", "tied")
+        node.stop()
+        shutil.rmtree(node.directory)
+        os.rename(self.fleet.path("loser"), node.directory)
+        node.start()
+        self.refused("loser", "set", "tied", "--note", "x")
+
     def test_a_false_size_is_no_damage_and_loses_no_files(self):
         node = self.node
         for name in "old", "new":
