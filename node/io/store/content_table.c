@@ -239,17 +239,19 @@ static int rename_upload(struct database *database, const struct effect_write *w
 #define LINK                                                                                                 \
     "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, "                                          \
     "is_complete = (SELECT" IS_COMPLETE "FROM content WHERE row = ?8) WHERE" THIS_USE                        \
-    "AND copy IS NOT ?8 AND "
+    "AND copy IS NOT ?8 AND (NOT is_complete OR size <> ?3 AND NOT is_pinned AND "
 
 // Content that is needed and complete causes no write, because each run reserves its files.
 int content_table_reserve(struct database *database, const struct effect_write *write)
 {
     static const char find[] = "SELECT row FROM content WHERE size = ?3 AND (row =" THIS_COPY
                                "OR hash = ?2 AND owner = ?4) ORDER BY state DESC, row =" THIS_COPY "DESC";
-    // Only an upload shows that a complete copy of another size is not the content meant. A fetch may have a
-    // typo.
-    const char *link =
-        write->is_upload ? LINK "(NOT is_complete OR size <> ?3 AND NOT is_pinned)" : LINK "NOT is_complete";
+    // An upload shows that a complete copy of another size is not the content meant. A fetch may have a typo,
+    // so it replaces only a guest's.
+    static const char link_upload[] = LINK "1)";
+    static const char link_fetch[] =
+        LINK "length(?5) <> 4 AND (SELECT" IS_GUESTS "FROM content WHERE row = copy))";
+    const char *link = write->is_upload ? link_upload : link_fetch;
     static const char charge[] = "UPDATE content SET" SET_RESERVED ", cost = ?9, used = ?6 WHERE row = ?8 "
                                  "AND (" CONTENT_TABLE_IS_ABSENT "OR" IS_UNNEEDED "AND" IS_USE_STALE ")";
     static const char adopt[] =

@@ -274,6 +274,18 @@ static void a_copy_of_another_size_stands_in_for_no_upload_or_attachment(void **
     }
 }
 
+static void a_guests_copy_of_another_size_blocks_no_fetch(void **state)
+{
+    (void)state;
+    struct effect_write write = file("main/a", 1, 0);
+    write.guest = 1000;
+    assert_true(put(write));
+    write.guest = 0;
+    write.size_bytes *= 2;
+    submit(write, EFFECT_WRITE_CONTENT);
+    assert_true(is_reserved(1, write.size_bytes));
+}
+
 static void a_guest_seals_only_a_copy_that_has_the_content(void **state)
 {
     (void)state;
@@ -459,6 +471,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_copy_of_another_size_stands_in_for_no_upload_or_attachment, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_seals_only_a_copy_that_has_the_content, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_guests_copy_of_another_size_blocks_no_fetch, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guest_cannot_end_a_transfer_of_the_node, set_up,
                                         support_store_tear_down),
