@@ -11,11 +11,18 @@ struct rank {
     uint64_t values[LEVEL_COUNT];
 };
 
+// Its mark counts the job's waivers. Marks only rise, so a waiver starts a new set of them.
+static struct hash key_of_waivers(const struct rank *rank)
+{
+    return seen_key(SEEN_SHOWN, rank->namespace_name, rank->name);
+}
+
 // A mark holds the highest value at its level, among the records that agree at the levels before it.
-static struct hash key_of(const struct rank *rank, size_t level, bool is_waiver)
+static struct hash key_of(const struct trust *trust, const struct rank *rank, size_t level)
 {
     CLEANUP(buffer_deinit) struct buffer name = {0};
-    buffer_add_format(&name, "%s %d", rank->name, is_waiver);
+    buffer_add_format(&name, "%s %llu", rank->name,
+                      (unsigned long long)seen_get(trust->seen, key_of_waivers(rank)));
     for (size_t i = 0; i < level; i++)
         buffer_add_format(&name, " %llu", (unsigned long long)rank->values[i]);
     buffer_add_u8(&name, 0);
@@ -49,22 +56,15 @@ void shown_add(const struct trust *trust, struct bytes record, bool with_stamp)
                                  : (struct rank){job.namespace_name, job.name, {job.incarnation}};
     for (size_t level = 0; level < (with_stamp ? LEVEL_COUNT : STAMP); level++)
         if (rank.values[level] > 1) // the first outranks nothing
-            seen_raise_number(trust->seen, key_of(&rank, level, false),
+            seen_raise_number(trust->seen, key_of(trust, &rank, level),
                               MIN_OF(rank.values[level], (uint64_t)INT64_MAX));
-}
-
-// Returns the mark at this level if it outranks `rank` and is not waived, otherwise 0.
-static uint64_t find_higher(const struct trust *trust, const struct rank *rank, size_t level)
-{
-    const uint64_t mark = seen_get(trust->seen, key_of(rank, level, false));
-    return mark > rank->values[level] && mark > seen_get(trust->seen, key_of(rank, level, true)) ? mark : 0;
 }
 
 bool shown_outranks(const struct trust *trust, const struct definition *job)
 {
     const struct rank rank = rank_of(job);
     for (size_t level = 0; level < LEVEL_COUNT; level++)
-        if (find_higher(trust, &rank, level))
+        if (seen_get(trust->seen, key_of(trust, &rank, level)) > rank.values[level])
             return true;
     return false;
 }
@@ -72,9 +72,7 @@ bool shown_outranks(const struct trust *trust, const struct definition *job)
 void shown_waive(const struct trust *trust, const struct definition *job)
 {
     const struct rank rank = rank_of(job);
-    for (size_t level = 0; level < LEVEL_COUNT; level++) {
-        const uint64_t mark = find_higher(trust, &rank, level);
-        if (mark)
-            seen_raise_number(trust->seen, key_of(&rank, level, true), mark);
-    }
+    const struct hash key = key_of_waivers(&rank);
+    if (shown_outranks(trust, job))
+        seen_raise_number(trust->seen, key, seen_get(trust->seen, key) + 1);
 }

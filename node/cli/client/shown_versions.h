@@ -13,7 +13,7 @@
 void shown_add(const struct trust *trust, struct bytes record, bool with_stamp);
 // Returns true if the user has seen a record that outranks `job`.
 bool shown_outranks(const struct trust *trust, const struct definition *job);
-// Disregards the records seen so far that outrank `job`. Call only when the user has confirmed that doubt.
+// Forgets the records seen so far if one outranks `job`. Call only when the user has confirmed that doubt.
 void shown_waive(const struct trust *trust, const struct definition *job);
 
 #endif
