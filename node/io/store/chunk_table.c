@@ -1,9 +1,7 @@
 #include "node/io/store/chunk_table.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "crdt/avl_tree.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/pack_files.h"
 #include "node/ledger/cause_data.h"
@@ -93,60 +91,27 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
     return outcome;
 }
 
-struct walk {
-    struct database *database;
-    const struct chunk_copy *copy;
-    struct tree manifests; // of struct walked; repeated data lists one manifest many times
-};
-
-struct walked {
-    struct tree_node node; // must be the first member
-    struct content_ref ref;
-};
-
-static int compare_walked(const struct tree_node *node, const void *ref)
+int chunk_table_has_piece(struct database *database, const char *job, const struct hash *whole,
+                          const struct content_ref *piece, bool *ret_is_held)
 {
-    return memcmp(&((const struct walked *)(const void *)node)->ref, ref, sizeof(struct content_ref));
-}
-
-static int walk_tree(struct walk *walk, const struct content_ref *top, unsigned depth, bool *ret_is_held)
-{
-    static const char find[] = "SELECT 1 FROM content_use u JOIN chunk k ON k.copy = u.copy WHERE u.job = ?1 "
-                               "AND u.hash = ?2 AND k.hash = ?3";
-    int64_t is_stored = 0;
-    *ret_is_held = true;
-    if (tree_find(&walk->manifests, top))
-        return 0;
-    int outcome = database_number(
-        walk->database, find,
-        SQL_VALUES(SQL_TEXT(walk->copy->job), SQL_ID(walk->copy->content), SQL_ID(top->hash)), &is_stored);
-    *ret_is_held = is_stored;
-    if (outcome || !is_stored || !depth || top->size_bytes <= CONTENT_CHUNK_SIZE_MAX)
+    static const char find[] =
+        "SELECT 1 + (guest_bytes > 0) FROM content_use u JOIN content c ON c.row = u.copy JOIN chunk k "
+        "ON k.copy = u.copy WHERE u.job = ?1 AND u.hash = ?2 AND k.hash = ?3";
+    enum { MISSING, TRUSTED, DOUBTED };
+    int64_t state = MISSING;
+    int outcome = database_number(database, find,
+                                  SQL_VALUES(SQL_TEXT(job), SQL_ID(*whole), SQL_ID(piece->hash)), &state);
+    *ret_is_held = state != MISSING;
+    if (outcome || state != DOUBTED || piece->size_bytes <= CONTENT_CHUNK_SIZE_MAX)
         return outcome;
     CLEANUP(buffer_deinit) struct buffer packed = {0}, scratch = {0};
     struct effect_extent extent;
-    outcome =
-        read_copy(walk->database, SELECT_COPY "hash = ?1", SQL_VALUES(SQL_ID(top->hash)), &packed, &extent);
-    struct reader list = reader_of(content_chunk_unpack(top, buffer_view(&packed), &scratch));
+    outcome = read_copy(database, SELECT_COPY "hash = ?1", SQL_VALUES(SQL_ID(piece->hash)), &packed, &extent);
+    struct reader list = reader_of(content_chunk_unpack(piece, buffer_view(&packed), &scratch));
     for (*ret_is_held = reader_has_more(&list); !outcome && *ret_is_held && reader_has_more(&list);) {
-        const struct content_ref part = content_manifest_next(&list);
-        *ret_is_held = depth > 1 || part.size_bytes <= CONTENT_CHUNK_SIZE_MAX;
-        if (*ret_is_held)
-            outcome = walk_tree(walk, &part, depth - 1, ret_is_held);
+        const struct content_ref chunk = content_manifest_next(&list);
+        outcome = chunk_table_has_piece(database, job, whole, &chunk, ret_is_held);
     }
-    struct walked *walked =
-        base_copy(&(struct walked){.ref = *top}, sizeof *walked); // a failure ends the walk
-    tree_add(&walk->manifests, &walked->node, top);
-    return outcome;
-}
-
-int chunk_table_has_tree(struct database *database, const struct chunk_copy *copy,
-                         const struct content_ref *top, unsigned depth, bool *ret_is_held)
-{
-    struct walk walk = {database, copy, .manifests.compare = compare_walked};
-    const int outcome = walk_tree(&walk, top, depth, ret_is_held);
-    while (walk.manifests.count)
-        free(tree_pop_any(&walk.manifests));
     return outcome;
 }
 

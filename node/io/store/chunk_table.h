@@ -20,16 +20,10 @@ void chunk_table_use_packs(struct database *database, struct pack_files *packs);
 int chunk_table_place(struct database *database, struct effect_write *write) WARN_UNUSED;
 int chunk_table_write(struct database *database, const struct effect_write *write) WARN_UNUSED;
 int chunk_table_read(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
-
-struct chunk_copy { // a job's copy of some content
-    const char *job;
-    struct hash content;
-};
-
-// Finds out whether the copy has the chunk or manifest `top`, and what it lists.
-// A `depth` of 0 looks at `top` alone; otherwise a tree with more levels of manifests counts as missing.
-int chunk_table_has_tree(struct database *database, const struct chunk_copy *copy,
-                         const struct content_ref *top, unsigned depth, bool *ret_is_held) WARN_UNUSED;
+// Finds out whether the job's copy of the content `whole` has the piece. A piece's manifest is written after
+// its chunks and so vouches for them, unless a guest has written to the copy.
+int chunk_table_has_piece(struct database *database, const char *job, const struct hash *whole,
+                          const struct content_ref *piece, bool *ret_is_held) WARN_UNUSED;
 // Notes that the run for `cause_record` (see struct ledger_result) did not succeed.
 int chunk_table_mark_failed(struct database *database, const char *job,
                             struct bytes cause_record) WARN_UNUSED;

@@ -233,7 +233,7 @@ static int rename_upload(struct database *database, const struct effect_write *w
         return outcome;
     *ret_copy = copy;
     return RUN_ALL(database, VALUES_OF(write, copy), "UPDATE content_use SET copy = NULL WHERE copy = ?8",
-                   "UPDATE content SET hash = ?2, size = ?3, cost = ?9 WHERE row = ?8");
+                   "UPDATE content SET hash = ?2, size = ?3, cost = ?9, is_fetched = 0 WHERE row = ?8");
 }
 
 #define LINK                                                                                                 \
@@ -256,6 +256,8 @@ int content_table_reserve(struct database *database, const struct effect_write *
                                  "AND (" CONTENT_TABLE_IS_ABSENT "OR" IS_UNNEEDED "AND" IS_USE_STALE ")";
     static const char adopt[] =
         "UPDATE content SET account = ?5 WHERE row = ?8 AND" IS_GUESTS "AND length(?5) <> 4";
+    static const char fetch[] =
+        "UPDATE content SET is_fetched = 1 WHERE row = ?8 AND" IS_RESERVED "AND NOT is_fetched";
     static const char contradicts[] =
         "SELECT 1 FROM content_use u WHERE" THIS_USE
         "AND size <> ?3 AND (is_pinned OR executor IS NOT NULL OR "
@@ -275,9 +277,10 @@ int content_table_reserve(struct database *database, const struct effect_write *
                                VALUES_OF(write, 0));
         copy = sqlite3_last_insert_rowid(database->connection);
     }
-    return outcome || !copy
-               ? outcome
-               : RUN_ALL(database, VALUES_OF(write, copy), ADD_USE, link, charge, adopt, SET_OWNER);
+    if (outcome || !copy)
+        return outcome;
+    return RUN_ALL(database, VALUES_OF(write, copy), ADD_USE, link, charge, adopt, SET_OWNER,
+                   write->is_upload ? NULL : fetch);
 }
 
 int content_table_complete(struct database *database, const struct effect_write *write)
@@ -288,18 +291,11 @@ int content_table_complete(struct database *database, const struct effect_write 
         "UPDATE content SET" SET_COMPLETE ", used = min(?6, ifnull((SELECT max(last) FROM item "
         "WHERE" IS_COLLECTED "AND files = content.hash AND job = ?1), ?6)), "
         "chunks = (SELECT count(*) FROM chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
-    // A guest can replace the copy while its fetch is on its way, so the core's word is not enough then.
-    static const char judge[] =
-        "SELECT 1 + (guest_bytes > 0) FROM content WHERE size = ?3 AND row =" THIS_COPY;
-    enum { OTHER, TRUSTED, DOUBTED };
-    int64_t state = OTHER;
-    int outcome = database_number(database, judge, VALUES_OF(write, 0), &state);
-    bool is_whole = state != OTHER;
-    if (!outcome && is_whole && (state == DOUBTED || write->guest))
-        outcome = chunk_table_has_tree(database, &(struct chunk_copy){write->job, write->content},
-                                       &(struct content_ref){write->content, write->size_bytes},
-                                       CONTENT_DEPTH, &is_whole);
-    if (outcome || !is_whole)
+    // The fetch has checked the copy that it reserved. A guest's upload may have put another in its place.
+    static const char find[] = "SELECT is_fetched FROM content WHERE size = ?3 AND row =" THIS_COPY;
+    int64_t is_checked = 0;
+    const int outcome = database_number(database, find, VALUES_OF(write, 0), &is_checked);
+    if (outcome || !is_checked)
         return outcome;
     return RUN_ALL(database, VALUES_OF(write, 0), seal,
                    "UPDATE content_use SET is_complete = 1 WHERE copy =" THIS_COPY);
@@ -401,17 +397,10 @@ int content_table_read(struct result_set *set, const struct effect_query *query)
         set->database, "SELECT state FROM content WHERE ?3 IN (0, size) AND row =" THIS_COPY,
         SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_NUMBER(query->size_bytes)), &number);
     buffer_add_u8(&list, (uint8_t)number);
-    // A piece's manifest is written after its chunks, and so vouches for them, unless a guest may have
-    // written it.
-    int64_t is_doubted = 0;
-    if (!outcome && query->ids.size)
-        outcome = database_number(set->database, "SELECT guest_bytes FROM content WHERE row =" THIS_COPY,
-                                  SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause)), &is_doubted);
     for (struct reader pieces = reader_of(query->ids); !outcome && reader_has_more(&pieces);) {
         const struct content_ref piece = content_manifest_next(&pieces);
         bool is_held = false;
-        outcome = chunk_table_has_tree(set->database, &(struct chunk_copy){query->job, query->cause}, &piece,
-                                       is_doubted ? 1 : 0, &is_held);
+        outcome = chunk_table_has_piece(set->database, query->job, &query->cause, &piece, &is_held);
         buffer_add_u8(&list, is_held);
     }
     if (!outcome)

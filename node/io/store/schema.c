@@ -228,8 +228,10 @@ static const char *const STEPS[] = {
     ("DROP INDEX item_task; CREATE INDEX item_task ON item (job, target, last) WHERE +target >= x'00';"
      "DROP INDEX item_cause; CREATE INDEX item_cause ON item (cause, job, target, last) WHERE cause IS NOT "
      "NULL;"),
-    // What members of `agent --group` have added to a copy (content_table_admit()).
-    ("ALTER TABLE content ADD guest_bytes INTEGER DEFAULT 0;"),
+    // What members of `agent --group` have added to a copy (content_table_admit()), and whether a fetch has
+    // reserved it.
+    ("ALTER TABLE content ADD guest_bytes INTEGER DEFAULT 0;"
+     "ALTER TABLE content ADD is_fetched INTEGER DEFAULT 0;"),
 };
 
 size_t schema_version(void)

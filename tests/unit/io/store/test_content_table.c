@@ -286,14 +286,20 @@ static void a_guests_copy_of_another_size_blocks_no_fetch(void **state)
     assert_true(is_reserved(1, write.size_bytes));
 }
 
-static void a_guest_seals_only_a_copy_that_has_the_content(void **state)
+static void a_fetch_seals_only_the_copy_that_it_has_reserved(void **state)
 {
     (void)state;
-    struct effect_write write = file("main/a", 1, 0);
+    struct effect_write write = file("main/a", 2, 0);
     write.guest = 1000;
+    submit(write, EFFECT_WRITE_CONTENT);
+    write.is_upload = true; // and a rename
+    write.record = write.content;
+    write.content.b[0] = 1;
     submit(write, EFFECT_WRITE_CONTENT);
     submit(write, EFFECT_WRITE_CONTENT_COMPLETE);
     assert_true(is_reserved(1, SIZE) && write_as(0, 1));
+    write.is_upload = false;
+    submit(write, EFFECT_WRITE_CONTENT);
     write.size_bytes--;
     submit(write, EFFECT_WRITE_CONTENT_COMPLETE);
     assert_true(is_reserved(1, SIZE));
@@ -470,7 +476,7 @@ int main(void)
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_copy_of_another_size_stands_in_for_no_upload_or_attachment, set_up,
                                         support_store_tear_down),
-        cmocka_unit_test_setup_teardown(a_guest_seals_only_a_copy_that_has_the_content, set_up,
+        cmocka_unit_test_setup_teardown(a_fetch_seals_only_the_copy_that_it_has_reserved, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(a_guests_copy_of_another_size_blocks_no_fetch, set_up,
                                         support_store_tear_down),
