@@ -34,7 +34,19 @@ static struct rank rank_of(const struct definition *job)
     return (struct rank){job->namespace_name, job->name, {job->incarnation, job->version, job->stamp}};
 }
 
-void shown_add(const struct trust *trust, struct bytes record, bool with_stamp)
+// Notes how many waivers the job had when the record was first listed. Returns true if there has been one
+// since.
+static bool was_waived(const struct trust *trust, const struct rank *rank, const struct record_id *id)
+{
+    const struct hash key = seen_key(SEEN_SHOWN, "", print_hex(id, HASH_SIZE).text);
+    const uint64_t first = seen_get(trust->seen, key),
+                   present = seen_get(trust->seen, key_of_waivers(rank)) + 1;
+    if (!first)
+        seen_raise_number(trust->seen, key, present);
+    return first && first < present;
+}
+
+void shown_add(const struct trust *trust, struct bytes record, bool is_of_history)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
@@ -54,7 +66,9 @@ void shown_add(const struct trust *trust, struct bytes record, bool with_stamp)
     const struct rank rank = envelope.kind == ENVELOPE_DEFINITION
                                  ? rank_of(&job.body.definition)
                                  : (struct rank){job.namespace_name, job.name, {job.incarnation}};
-    for (size_t level = 0; level < (with_stamp ? LEVEL_COUNT : STAMP); level++)
+    if (is_of_history && was_waived(trust, &rank, &id))
+        return;
+    for (size_t level = 0; level < (is_of_history ? LEVEL_COUNT : STAMP); level++)
         if (rank.values[level] > 1) // the first outranks nothing
             seen_raise_number(trust->seen, key_of(trust, &rank, level),
                               MIN_OF(rank.values[level], (uint64_t)INT64_MAX));
@@ -69,10 +83,15 @@ bool shown_outranks(const struct trust *trust, const struct definition *job)
     return false;
 }
 
-void shown_waive(const struct trust *trust, const struct definition *job)
+void shown_waive(const struct trust *trust, struct bytes record)
 {
-    const struct rank rank = rank_of(job);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct definition job;
+    if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_DEFINITION ||
+        definition_decode(envelope.body, &arena, &job) || !shown_outranks(trust, &job))
+        return;
+    const struct rank rank = rank_of(&job);
     const struct hash key = key_of_waivers(&rank);
-    if (shown_outranks(trust, job))
-        seen_raise_number(trust->seen, key, seen_get(trust->seen, key) + 1);
+    seen_raise_number(trust->seen, key, seen_get(trust->seen, key) + 1);
 }

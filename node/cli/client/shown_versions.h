@@ -9,11 +9,12 @@
 #include "node/cli/client/trust_verification.h"
 
 // Remembers a record whose signature the caller has verified, if it is an authorized version or deletion of a
-// job. `with_stamp` takes a mark for each version; a caller that raises SEEN_DEFINITION can do without.
-void shown_add(const struct trust *trust, struct bytes record, bool with_stamp);
+// job. Only `is_of_history` takes marks for each record; the caller must otherwise raise SEEN_DEFINITION.
+void shown_add(const struct trust *trust, struct bytes record, bool is_of_history);
 // Returns true if the user has seen a record that outranks `job`.
 bool shown_outranks(const struct trust *trust, const struct definition *job);
-// Forgets the records seen so far if one outranks `job`. Call only when the user has confirmed that doubt.
-void shown_waive(const struct trust *trust, const struct definition *job);
+// If `record` is a version that is outranked, forgets the records of its job that were seen so far. Call when
+// the agent has confirmed a record of the user, whose own mark then takes over.
+void shown_waive(const struct trust *trust, struct bytes record);
 
 #endif

@@ -518,8 +518,6 @@ static int draft_definition(const struct signer *signer, struct definition *defi
         definition->version =
             outrank_own(signer, seen_key(SEEN_OWN_JOB, definition->namespace_name, definition->name),
                         definition->incarnation, definition->version, definition->stamp);
-    if (origin->is_outdated && !is_dry_run(signer))
-        shown_waive(signer->trust, definition);
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
     while (out->size > envelope_body_max(ENVELOPE_DEFINITION) && definition->selection_count) {
@@ -610,10 +608,12 @@ static int put_batch(struct client *client, const struct trust *trust, const str
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_PUT, &reply)) {
         reply_count++;
-        if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
+        if (reply.is.put.outcome == CONTROL_PUT_REFUSED) {
             status = print_failure("refused: %s", reply.is.put.text);
-        else if (reply_count <= count)
+        } else if (reply_count <= count) {
             seen_add_record(trust->seen, records[reply_count - 1]);
+            shown_waive(trust, records[reply_count - 1]);
+        }
     }
     const bool has_notice = client->end.exit_status == COMMAND_DONE && client->end.text[0];
     const int end = has_notice && client->has_put_notice ? COMMAND_DONE : client_end(client);

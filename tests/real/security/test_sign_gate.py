@@ -387,6 +387,7 @@ class Gate(fleet_case.FleetCase):
         node.start()
         self.assertIn("superseded", node.run("history", "job").stdout)
         node.run("set", "job", "--note", "x", *self.refused("first", "set", "job", "--note", "x"))
+        node.run("history", "job")
         node.run("set", "job", "--note", "y")
         self.hide(lambda: node.run(*bob, "set", "job", "--", "echo", "fifth"), "history job --limit 1")  # version 4 once more
         self.refused("first", "set", "job", "--note", "z")
