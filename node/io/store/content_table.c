@@ -258,6 +258,10 @@ int content_table_reserve(struct database *database, const struct effect_write *
         "UPDATE content SET account = ?5 WHERE row = ?8 AND" IS_GUESTS "AND length(?5) <> 4";
     static const char fetch[] =
         "UPDATE content SET is_fetched = 1 WHERE row = ?8 AND" IS_RESERVED "AND NOT is_fetched";
+    // The copy is doubted from here on, and not from the guest's first chunk: a fetch may be writing to the
+    // copy that this one replaces, and the redo log has no counts.
+    static const char doubt[] = "UPDATE content SET guest_bytes = 1 WHERE row = ?8 AND" IS_RESERVED
+                                "AND NOT guest_bytes AND length(?5) = 4";
     static const char contradicts[] =
         "SELECT 1 FROM content_use u WHERE" THIS_USE
         "AND size <> ?3 AND (is_pinned OR executor IS NOT NULL OR "
@@ -279,7 +283,7 @@ int content_table_reserve(struct database *database, const struct effect_write *
     }
     if (outcome || !copy)
         return outcome;
-    return RUN_ALL(database, VALUES_OF(write, copy), ADD_USE, link, charge, adopt, SET_OWNER,
+    return RUN_ALL(database, VALUES_OF(write, copy), ADD_USE, link, charge, adopt, SET_OWNER, doubt,
                    write->is_upload ? NULL : fetch);
 }
 

@@ -230,8 +230,8 @@ static const char *const STEPS[] = {
      "NULL;"),
     // What members of `agent --group` have added to a copy (content_table_admit()), and whether a fetch has
     // reserved it.
-    ("ALTER TABLE content ADD guest_bytes INTEGER DEFAULT 0;"
-     "ALTER TABLE content ADD is_fetched INTEGER DEFAULT 0;"),
+    ("ALTER TABLE content ADD guest_bytes INTEGER DEFAULT 0;"),
+    ("ALTER TABLE content ADD is_fetched INTEGER DEFAULT 0;"),
 };
 
 size_t schema_version(void)

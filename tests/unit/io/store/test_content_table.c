@@ -241,8 +241,9 @@ static void a_manifest_of_a_guest_proves_no_piece(void **state)
     buffer_add(&piece, &(struct hash){{20}}, HASH_SIZE);
     buffer_add_u64(&piece, 2 * PART);
     struct effect_write write = file("main/a", 1, 0);
-    submit(write, EFFECT_WRITE_CONTENT);
     write.guest = 1000;
+    submit(write, EFFECT_WRITE_CONTENT);
+    write.guest = 0; // as from a fetch that began on another copy, or from the redo log
     write.record = (struct hash){{20}};
     write.value = buffer_view(&packed);
     submit(write, EFFECT_WRITE_CHUNK);
