@@ -18,14 +18,17 @@
 #include "node/os/file.h"
 #include "proto/record/transient_job.h"
 
-#define FILE_NAME   "versions"
-#define SERIAL_FLAG (1ULL << 63) // in a stored mark: it is no stamp, so it cannot be in the future
+#define FILE_NAME "versions"
+// New marks are also appended here at once, unsorted, because a listing often ends by SIGPIPE or Ctrl-C.
+#define JOURNAL_NAME "versions.new"
+#define SERIAL_FLAG  (1ULL << 63) // in a stored mark: it is no stamp, so it cannot be in the future
 
 // An entry is a key and a 64-bit mark. The file is sorted by key.
 enum { NUMBER_SIZE = 8, ENTRY_SIZE = HASH_SIZE + NUMBER_SIZE };
 
 struct seen_versions {
-    char *directory, *path;
+    char *directory, *path, *journal_path;
+    int journal;                  // or -1
     struct buffer loaded, raised; // of entries; only `loaded` is sorted
 };
 
@@ -49,9 +52,9 @@ static uint64_t mark_of(const uint8_t *entry)
 }
 
 // Appends the file's entries to `out`. Returns 0 or -errno.
-static int load(const struct seen_versions *seen, struct buffer *out)
+static int load(const char *path, struct buffer *out)
 {
-    const int error = file_load(seen->path, SIZE_MAX, out);
+    const int error = file_load(path, SIZE_MAX, out);
     out->size -= out->size % ENTRY_SIZE;
     return error == -ENOENT ? 0 : error;
 }
@@ -61,16 +64,6 @@ static void notice_error(const struct seen_versions *seen, int error)
     if (error && keystore_exists(seen->directory))
         print_notice("%s: %s; until that is fixed, an agent could show outdated jobs unnoticed", seen->path,
                      strerror(-error));
-}
-
-struct seen_versions *seen_open(const char *directory)
-{
-    struct seen_versions *seen = base_alloc(1, sizeof *seen);
-    seen->directory = base_copy_text(directory);
-    seen->path = keystore_path(directory, FILE_NAME);
-    SUDO_ENTER_KEYS(seen->path);
-    notice_error(seen, load(seen, &seen->loaded));
-    return seen;
 }
 
 // Sorts the entries, and keeps the highest mark of each key.
@@ -88,6 +81,23 @@ static void merge(struct buffer *entries)
     entries->size = (size_t)(last - entries->data) + ENTRY_SIZE;
 }
 
+struct seen_versions *seen_open(const char *directory)
+{
+    struct seen_versions *seen = base_alloc(1, sizeof *seen);
+    seen->directory = base_copy_text(directory);
+    seen->path = keystore_path(directory, FILE_NAME);
+    seen->journal_path = keystore_path(directory, JOURNAL_NAME);
+    seen->journal = -1;
+    SUDO_ENTER_KEYS(seen->path);
+    notice_error(seen,
+                 load(seen->journal_path, &seen->loaded)); // first, as a save moves its entries to the file
+    const bool is_sorted = !seen->loaded.size;
+    notice_error(seen, load(seen->path, &seen->loaded));
+    if (!is_sorted)
+        merge(&seen->loaded);
+    return seen;
+}
+
 // Reads the file again, because other commands may have raised marks meanwhile. Returns 0 or -errno.
 static int save(struct seen_versions *seen)
 {
@@ -96,12 +106,13 @@ static int save(struct seen_versions *seen)
     if (directory < 0)
         return -errno;
     (void)flock(directory, LOCK_EX); // without locks, as on NFS, concurrent commands can lose a mark
-    const int error = load(seen, &seen->raised);
-    if (error)
-        return error;
+    RETURN_IF_ERROR(load(seen->path, &seen->raised));
+    RETURN_IF_ERROR(load(seen->journal_path, &seen->raised));
     merge(&seen->raised);
-    return file_update_write(&(struct file_update){.directory = AT_FDCWD, .path = seen->path},
-                             buffer_view(&seen->raised), 0600, (uid_t)-1, (gid_t)-1);
+    RETURN_IF_ERROR(file_update_write(&(struct file_update){.directory = AT_FDCWD, .path = seen->path},
+                                      buffer_view(&seen->raised), 0600, (uid_t)-1, (gid_t)-1));
+    unlink(seen->journal_path);
+    return 0;
 }
 
 void seen_save(struct seen_versions *seen)
@@ -109,6 +120,7 @@ void seen_save(struct seen_versions *seen)
     if (seen->raised.size)
         notice_error(seen, save(seen));
     buffer_clear(&seen->raised);
+    file_close_fd(&seen->journal);
 }
 
 void seen_close(struct seen_versions *seen)
@@ -120,6 +132,7 @@ void seen_close(struct seen_versions *seen)
     buffer_deinit(&seen->raised);
     free(seen->directory);
     free(seen->path);
+    free(seen->journal_path);
     free(seen);
 }
 
@@ -159,6 +172,13 @@ static void raise_mark(struct seen_versions *seen, struct hash key, uint64_t mar
         return;
     buffer_add(&seen->raised, &key, sizeof key);
     buffer_add_u64(&seen->raised, mark | flag);
+    if (seen->raised.size == ENTRY_SIZE) {
+        SUDO_ENTER_KEYS(seen->path);
+        seen->journal =
+            open(seen->journal_path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    }
+    if (seen->journal >= 0) // seen_save() reports a disk that takes no marks
+        (void)!write(seen->journal, seen->raised.data + seen->raised.size - ENTRY_SIZE, ENTRY_SIZE);
 }
 
 void seen_raise(struct seen_versions *seen, struct hash key, uint64_t mark)

@@ -48,6 +48,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_PATHS = 25,         // like SEEN_EXCLUDES, for the paths of an upload
     SEEN_FOREIGN_PATHS = 26, // by job; odd from an export of others' paths or excludes until a confirmation
     SEEN_SHOWN = 27,         // see shown_versions.h
+    SEEN_SHOWN_SECRET = 28,  // likewise
 };
 
 struct definition;

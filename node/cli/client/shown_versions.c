@@ -2,6 +2,7 @@
 
 #include "crdt/table_record.h"
 #include "node/cli/output/print.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/transient_job.h"
 
 enum level { INCARNATION, VERSION, STAMP, LEVEL_COUNT };
@@ -9,12 +10,13 @@ enum level { INCARNATION, VERSION, STAMP, LEVEL_COUNT };
 struct rank {
     const char *namespace_name, *name;
     uint64_t values[LEVEL_COUNT];
+    bool is_secret;
 };
 
 // Its mark counts the job's waivers. Marks only rise, so a waiver starts a new set of them.
 static struct hash key_of_waivers(const struct rank *rank)
 {
-    return seen_key(SEEN_SHOWN, rank->namespace_name, rank->name);
+    return seen_key(rank->is_secret ? SEEN_SHOWN_SECRET : SEEN_SHOWN, rank->namespace_name, rank->name);
 }
 
 // A mark holds the highest value at its level, among the records that agree at the levels before it.
@@ -26,12 +28,27 @@ static struct hash key_of(const struct trust *trust, const struct rank *rank, si
     for (size_t i = 0; i < level; i++)
         buffer_add_format(&name, " %llu", (unsigned long long)rank->values[i]);
     buffer_add_u8(&name, 0);
-    return seen_key(SEEN_SHOWN, rank->namespace_name, (const char *)name.data);
+    return seen_key(rank->is_secret ? SEEN_SHOWN_SECRET : SEEN_SHOWN, rank->namespace_name,
+                    (const char *)name.data);
 }
 
-static struct rank rank_of(const struct definition *job)
+// Returns false unless the record sets or deletes a job or secret that can have several versions.
+static bool read_record(struct bytes record, struct arena *arena, struct envelope *envelope,
+                        struct table_record_fields *fields)
 {
-    return (struct rank){job->namespace_name, job->name, {job->incarnation, job->version, job->stamp}};
+    return !envelope_parse(record, envelope) && !table_record_read(envelope, arena, fields) &&
+           (fields->is_secret || envelope->kind == ENVELOPE_DEFINITION ||
+            envelope->kind == ENVELOPE_DELETE) &&
+           !transient_is_job(fields->name);
+}
+
+static struct rank rank_of(const struct table_record_fields *fields)
+{
+    const bool exists = incarnation_exists(fields->incarnation);
+    return (struct rank){fields->namespace_name,
+                         fields->name,
+                         {fields->incarnation, exists ? fields->version : 0, exists ? fields->stamp : 0},
+                         fields->is_secret};
 }
 
 // Notes how many waivers the job had when the record was first listed. Returns true if there has been one
@@ -51,9 +68,7 @@ void shown_add(const struct trust *trust, struct bytes record, bool is_of_histor
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
     struct table_record_fields job;
-    if (envelope_parse(record, &envelope) ||
-        (envelope.kind != ENVELOPE_DEFINITION && envelope.kind != ENVELOPE_DELETE) ||
-        table_record_read(&envelope, &arena, &job) || job.is_secret || transient_is_job(job.name))
+    if (!read_record(record, &arena, &envelope, &job))
         return;
     const struct public_key *key = authority_log_find_key(&trust->log, &envelope.signer);
     if (!key)
@@ -63,9 +78,7 @@ void shown_add(const struct trust *trust, struct bytes record, bool is_of_histor
     request.record = &id.hash; // a revocation may have kept it
     if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
         return;
-    const struct rank rank = envelope.kind == ENVELOPE_DEFINITION
-                                 ? rank_of(&job.body.definition)
-                                 : (struct rank){job.namespace_name, job.name, {job.incarnation}};
+    const struct rank rank = rank_of(&job);
     if (is_of_history && was_waived(trust, &rank, &id))
         return;
     for (size_t level = 0; level < (is_of_history ? LEVEL_COUNT : STAMP); level++)
@@ -74,24 +87,39 @@ void shown_add(const struct trust *trust, struct bytes record, bool is_of_histor
                               MIN_OF(rank.values[level], (uint64_t)INT64_MAX));
 }
 
-bool shown_outranks(const struct trust *trust, const struct definition *job)
+static bool is_outranked(const struct trust *trust, const struct rank *rank)
 {
-    const struct rank rank = rank_of(job);
     for (size_t level = 0; level < LEVEL_COUNT; level++)
-        if (seen_get(trust->seen, key_of(trust, &rank, level)) > rank.values[level])
+        if (seen_get(trust->seen, key_of(trust, rank, level)) > rank->values[level])
             return true;
     return false;
+}
+
+bool shown_outranks(const struct trust *trust, const struct definition *job)
+{
+    return is_outranked(
+        trust,
+        &(struct rank){job->namespace_name, job->name, {job->incarnation, job->version, job->stamp}, false});
+}
+
+bool shown_outranks_secret(const struct trust *trust, const char *namespace_name, const char *name,
+                           const struct table_record *newest)
+{
+    const struct table_record *record = newest ? newest : &(const struct table_record){0};
+    return is_outranked(
+        trust,
+        &(struct rank){namespace_name, name, {record->incarnation, record->version, record->stamp}, true});
 }
 
 void shown_waive(const struct trust *trust, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
-    struct definition job;
-    if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_DEFINITION ||
-        definition_decode(envelope.body, &arena, &job) || !shown_outranks(trust, &job))
+    struct table_record_fields fields;
+    if (!read_record(record, &arena, &envelope, &fields))
         return;
-    const struct rank rank = rank_of(&job);
+    const struct rank rank = rank_of(&fields);
     const struct hash key = key_of_waivers(&rank);
-    seen_raise_number(trust->seen, key, seen_get(trust->seen, key) + 1);
+    if (is_outranked(trust, &rank))
+        seen_raise_number(trust->seen, key, seen_get(trust->seen, key) + 1);
 }

@@ -1,5 +1,5 @@
-// shown_versions.h - remembers which versions and deletions of a job the user has seen, whoever has signed
-// them.
+// shown_versions.h - remembers which versions and deletions of a job or secret the user has seen, whoever has
+// signed them.
 //
 // Records are ranked as in the job table: by incarnation, then version, then stamp. What the agent says about
 // a record does not count. One that has become void since it was seen causes one question at the gate.
@@ -8,11 +8,16 @@
 
 #include "node/cli/client/trust_verification.h"
 
+struct table_record;
+
 // Remembers a record whose signature the caller has verified, if it is an authorized version or deletion of a
 // job. Only `is_of_history` takes marks for each record; the caller must otherwise raise SEEN_DEFINITION.
 void shown_add(const struct trust *trust, struct bytes record, bool is_of_history);
 // Returns true if the user has seen a record that outranks `job`.
 bool shown_outranks(const struct trust *trust, const struct definition *job);
+// The same for the highest record of a secret, or NULL if there is none.
+bool shown_outranks_secret(const struct trust *trust, const char *namespace_name, const char *name,
+                           const struct table_record *newest);
 // If `record` is a version that is outranked, forgets the records of its job that were seen so far. Call when
 // the agent has confirmed a record of the user, whose own mark then takes over.
 void shown_waive(const struct trust *trust, struct bytes record);

@@ -4,6 +4,7 @@
 
 #include "crdt/scope_match.h"
 #include "crdt/secret_reach.h"
+#include "node/cli/client/shown_versions.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -107,8 +108,9 @@ bool secrets_is_outdated(const struct session *session, const char *namespace_na
                          const struct table_job *entry)
 {
     const struct table_record *newest = entry ? table_job_next_record(entry, NULL) : NULL;
-    return (newest ? newest->stamp : 0) <
-           seen_get(session->trust.seen, seen_key(SEEN_SECRET, namespace_name, name));
+    return shown_outranks_secret(&session->trust, namespace_name, name, newest) ||
+           (newest ? newest->stamp : 0) <
+               seen_get(session->trust.seen, seen_key(SEEN_SECRET, namespace_name, name));
 }
 
 struct gate_origin secrets_origin(const struct session *session, const struct table_job *entry)

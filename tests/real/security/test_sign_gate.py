@@ -6,6 +6,7 @@ import pty
 import re
 import select
 import shutil
+import signal
 import subprocess
 
 import control
@@ -417,6 +418,26 @@ class Gate(fleet_case.FleetCase):
         os.rename(self.fleet.path("loser"), node.directory)
         node.start()
         self.refused("loser", "set", "tied", "--note", "x")
+
+    def test_a_secret_in_the_history_is_remembered(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+        node.run("secret", "set", "word", "--node", "one", stdin="first")
+        self.hide(lambda: node.run(*bob, "secret", "set", "word", "--node", "one", stdin="second"), "history")
+        self.assertIn("you have seen", node.run("secret", "set", "word", stdin="third", status=fleet.FAILED).stderr)
+
+    def test_a_listing_that_ends_by_a_signal_is_remembered(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+
+        def list_into_closed_pipe():
+            reader, writer = os.pipe()
+            os.close(reader)
+            done = subprocess.run(node.command("history", "job", "--diff"), stdout=writer, env=self.fleet.environment, check=False)
+            os.close(writer)
+            self.assertEqual(done.returncode, -signal.SIGPIPE)
+        self.hide(lambda: node.run(*bob, "set", "job", "--", "echo", "x" * 20000), list_into_closed_pipe)
+        self.refused("first", "set", "job", "--note", "x")
 
     def test_a_false_size_is_no_damage_and_loses_no_files(self):
         node = self.node
