@@ -26,6 +26,7 @@ enum {
     NOTE_MS = 50,                     // between two notes, plus 1 ms for each byte of the bitmap
     QUIET_BYTES = 256 * 1024,         // downloaded before the first note
     SCAN_COUNT = BOUND(512, 2),       // pieces in one query
+    GUEST_SCAN_COUNT = 8,             // the disk checks each chunk of those
     PULL_BYTES_MAX = 5 * 1024 * 1024, // of all swarms, which bounds the memory of unwritten chunks
 };
 
@@ -417,16 +418,15 @@ static void pull_pieces(struct swarm *swarm)
     notify_if_due(swarm);
 }
 
-static void scan(struct contents *contents, void *context, const struct bytes *row)
+static void scan(struct contents *, void *context, const struct bytes *row)
 {
     CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct swarm *swarm = context;
-    (void)contents;
+    const size_t count = is_abandoned(swarm) ? 0 : swarm->request.guest ? GUEST_SCAN_COUNT : SCAN_COUNT;
     for (size_t i = 1; row && i < row->size; i++, swarm->cursor++)
         if (row->data[i])
             picker_add_held(&swarm->picker, swarm->cursor);
-    for (size_t i = swarm->cursor; row && i < MIN_OF(swarm->picker.piece_count, swarm->cursor + SCAN_COUNT);
-         i++) {
+    for (size_t i = swarm->cursor; row && i < MIN_OF(swarm->picker.piece_count, swarm->cursor + count); i++) {
         buffer_add(&ids, &swarm->picker.pieces[i].hash, HASH_SIZE);
         buffer_add_u64(&ids, swarm->picker.pieces[i].size_bytes);
     }
