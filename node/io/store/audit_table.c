@@ -6,9 +6,8 @@
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/audit_entry.h"
 
-#define GAPS   "SELECT CAST(share || key AS BLOB) FROM audit_gap"
-#define KEPT   " FROM meta WHERE key = '" AUDIT_META "'"
-#define COPIES " FROM audit WHERE key IN (?1, ?2) AND +share = ?3"
+#define GAPS "SELECT CAST(share || key AS BLOB) FROM audit_gap"
+#define KEPT " FROM meta WHERE key = '" AUDIT_META "'"
 // While this key exists, the log may lack the rows of `record` up to its value.
 #define UNCOPIED_META "audit-uncopied"
 #define UNCOPIED      " FROM meta WHERE key = '" UNCOPIED_META "'"
@@ -129,17 +128,13 @@ static int add(struct database *database, struct bytes record, bool is_bounded)
     if (!is_kept || !audit_entry_read(record, &scratch, &entry) || entry.is_routine)
         return outcome;
     const struct share copies = {entry.envelope.signer, AUDIT_SECOND_HAND};
-    int64_t arrived_ms = database->wall_ms;
-    if (entry.class ==
-        AUDIT_REDACTED) { // a copy may have come before its record, which takes its space and time
-        const struct sql_value *values =
-            SQL_VALUES(SQL_ID(entry.key), SQL_ID(entry.bare_key), SQL_SHARE(copies));
-        outcome = database_number(database, "SELECT arrived" COPIES, values, &arrived_ms);
-        outcome = outcome ? outcome : database_run(database, "DELETE" COPIES, values);
+    if (entry.class == AUDIT_REDACTED) { // a copy may have come before its record, which takes over its space
+        outcome = database_run(database, "DELETE FROM audit WHERE key IN (?1, ?2) AND +share = ?3",
+                               SQL_VALUES(SQL_ID(entry.key), SQL_ID(entry.bare_key), SQL_SHARE(copies)));
         is_bounded &= !sqlite3_changes(database->connection);
     }
     return outcome ? outcome
-                   : insert_with_twin(database, &entry, arrived_ms,
+                   : insert_with_twin(database, &entry, database->wall_ms,
                                       is_bounded || entry.urgency == AUDIT_REVOCATION);
 }
 
