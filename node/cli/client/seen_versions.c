@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "crdt/hlc_stamp.h"
@@ -172,7 +173,11 @@ static void raise_mark(struct seen_versions *seen, struct hash key, uint64_t mar
         return;
     buffer_add(&seen->raised, &key, sizeof key);
     buffer_add_u64(&seen->raised, mark | flag);
-    if (seen->raised.size == ENTRY_SIZE) {
+    struct stat journal;
+    const bool is_removed =
+        seen->journal >= 0 && fstat(seen->journal, &journal) == 0 && !journal.st_nlink; // by another command
+    if (seen->raised.size == ENTRY_SIZE || is_removed) {
+        file_close_fd(&seen->journal);
         SUDO_ENTER_KEYS(seen->path);
         seen->journal =
             open(seen->journal_path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);

@@ -76,7 +76,9 @@ void shown_add(const struct trust *trust, struct bytes record, bool is_of_histor
     const struct record_id id = envelope_id(&envelope, &trust->log.fleet, key);
     struct permission_request request = table_record_request(&job);
     request.record = &id.hash; // a revocation may have kept it
-    if (!permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
+    // The history has no id of a secret's record, so one that a revocation has made void counts too.
+    if (job.is_secret ? !permission_was_granted(&trust->log, &envelope.signer, &request)
+                      : !permission_is_accepted(permission_check(&trust->log, &envelope.signer, &request)))
         return;
     const struct rank rank = rank_of(&job);
     if (is_of_history && was_waived(trust, &rank, &id))

@@ -613,6 +613,7 @@ static int put_batch(struct client *client, const struct trust *trust, const str
         } else if (reply_count <= count) {
             seen_add_record(trust->seen, records[reply_count - 1]);
             shown_waive(trust, records[reply_count - 1]);
+            shown_add(trust, records[reply_count - 1], false);
         }
     }
     const bool has_notice = client->end.exit_status == COMMAND_DONE && client->end.text[0];

@@ -31,10 +31,12 @@ static int load_records(struct session *session, struct table *table)
     client_send(&session->client, &(struct control_request){.kind = CONTROL_SECRETS});
     while (client_next(&session->client, CONTROL_REPLY_RECORD, &reply)) {
         const int outcome = table_add(table, &session->trust.log, reply.is.record, &id);
-        if (outcome > TABLE_SUPERSEDED)
+        if (outcome > TABLE_SUPERSEDED) {
             notice_skipped(reply.is.record, outcome);
-        else
-            seen_add_record(session->trust.seen, reply.is.record);
+            continue;
+        }
+        seen_add_record(session->trust.seen, reply.is.record);
+        shown_add(&session->trust, reply.is.record, false);
     }
     return client_end(&session->client);
 }

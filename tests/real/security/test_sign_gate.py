@@ -426,6 +426,27 @@ class Gate(fleet_case.FleetCase):
         self.hide(lambda: node.run(*bob, "secret", "set", "word", "--node", "one", stdin="second"), "history")
         self.assertIn("you have seen", node.run("secret", "set", "word", stdin="third", status=fleet.FAILED).stderr)
 
+    def test_so_is_one_of_a_key_that_is_revoked_since(self):
+        node, others = self.node, self.fleet.path("others")
+        shutil.copytree(self.fleet.keys, others)
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+        node.run("secret", "set", "word", "--node", "one", stdin="first")
+        node.run(*bob, "secret", "set", "word", "--node", "one", stdin="second")
+        node.run("--keys", others, "key", "revoke", "bob")
+        node.run("history")
+        node.stop()
+        store_files.execute(node, "DELETE FROM record WHERE row = (SELECT max(row) FROM record WHERE kind = 36)")
+        node.start()
+        self.assertIn("you have seen", node.run("secret", "set", "word", stdin="third", status=fleet.FAILED).stderr)
+
+    def test_a_later_stamp_does_not_hide_the_users_own_versions_of_a_secret(self):
+        node = self.node
+        bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
+        node.run("secret", "set", "word", "--node", "one", stdin="first")
+        self.hide("secret set word", "secret set word")
+        node.run(*bob, "secret", "set", "word", "--node", "one", stdin="second")
+        self.assertIn("you have seen", node.run("secret", "set", "word", stdin="third", status=fleet.FAILED).stderr)
+
     def test_a_listing_that_ends_by_a_signal_is_remembered(self):
         node = self.node
         bob = ("--keys", self.fleet.path("none"), "--operator", node.operator("bob"))
