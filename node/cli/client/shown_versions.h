@@ -10,16 +10,17 @@
 
 struct table_record;
 
-// Remembers a record whose signature the caller has verified, if it is an authorized version or deletion of a
-// job. Only `is_of_history` takes marks for each record; the caller must otherwise raise SEEN_DEFINITION.
+// Remembers a verified record that sets or deletes a job, if it is authorized, or a secret, if it ever was.
+// Only `is_of_history` marks the stamp; other callers must raise SEEN_DEFINITION or SEEN_SECRET for that.
 void shown_add(const struct trust *trust, struct bytes record, bool is_of_history);
 // Returns true if the user has seen a record that outranks `job`.
 bool shown_outranks(const struct trust *trust, const struct definition *job);
 // The same for the highest record of a secret, or NULL if there is none.
 bool shown_outranks_secret(const struct trust *trust, const char *namespace_name, const char *name,
                            const struct table_record *newest);
-// If `record` is a version that is outranked, forgets the records of its job that were seen so far. Call when
-// the agent has confirmed a record of the user, whose own mark then takes over.
+// If `record` is outranked, forgets the records of its job or secret that were seen so far. Call when the
+// agent has confirmed a record of the user, whose stamp then takes over. Like any mark, the waiver holds
+// from the next command on, so it also covers what this command adds afterwards.
 void shown_waive(const struct trust *trust, struct bytes record);
 
 #endif
