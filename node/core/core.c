@@ -359,6 +359,7 @@ static void handle_stored(struct core *core, uint64_t ticket)
     takeover_settled(&core->takeovers);
     inbox_arrivals_on_stored(&core->sources.deliveries);
     join_server_settled(&core->ingest);
+    audit_queue_settled(&core->ingest.audit_queue);
 }
 
 static void finish_loading(struct core *core)

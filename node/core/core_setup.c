@@ -60,7 +60,7 @@ static void connect(struct core *core)
     core->schedule.permits = &core->groups.permits;
     voter_init(&core->voter, &core->net, &core->jobs);
     core->schedule.voter = &core->voter;
-    core->ledger.audit.net = &core->net;
+    core->ledger.audit.net = core->ingest.audit_queue.net = &core->net;
     content_init(&core->ledger.contents, &core->net, &core->jobs);
     triggers_init(&core->schedule);
     reconciler_init(&core->ingest);
@@ -131,6 +131,7 @@ void core_free(struct core *core)
     groups_deinit(&core->groups);
     voter_deinit(&core->voter);
     inquiries_deinit(&core->self.inquiries);
+    audit_queue_deinit(&core->ingest.audit_queue);
     held_deinit(&core->ingest.held);
     refused_deinit(&core->ingest.refused);
     ledger_writer_deinit(&core->ledger.writer);

@@ -92,6 +92,8 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_CHUNK_MAP:
     case MESSAGE_AUDIT_WANT:
     case MESSAGE_AUDIT:
+    case MESSAGE_AUDIT_UPLOAD:
+    case MESSAGE_AUDIT_RECEIPT:
         return METRICS_LEDGER;
     case MESSAGE_OFFER:
     case MESSAGE_MISSING:

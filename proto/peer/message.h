@@ -105,6 +105,8 @@ enum message_type {
     MESSAGE_AUDIT,
     MESSAGE_MEMBER_CHANGE, // since 1.1 (proto/peer/member_change_message.h)
     MESSAGE_ROLLOUT,       // since 1.2 (proto/peer/rollout_message.h)
+    MESSAGE_AUDIT_UPLOAD,  // since 1.2, like its reply (proto/peer/audit_message.h)
+    MESSAGE_AUDIT_RECEIPT,
     MESSAGE_TYPE_COUNT,
 };
 

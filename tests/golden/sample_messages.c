@@ -2,6 +2,7 @@
 // swapping them changes the bytes. Lists have two items, so that a longer item does not look like an appended
 // field.
 #include "node/ledger/audit_entry.h"
+#include "proto/peer/audit_message.h"
 #include "proto/peer/chunk_message.h"
 #include "proto/peer/inbox_message.h"
 #include "proto/peer/live_run_message.h"
@@ -224,6 +225,14 @@ static void encode_vote(enum message_type type, struct buffer *out)
 static void encode_since_1_1(enum message_type type, struct buffer *out)
 {
     switch (type) {
+    case MESSAGE_AUDIT_UPLOAD:
+        audit_message_encode(
+            &(struct audit_message){&(struct bytes){(const uint8_t *)"record", 6}, .record_count = 1}, out);
+        break;
+    case MESSAGE_AUDIT_RECEIPT:
+        audit_message_encode(
+            &(struct audit_message){.released = &(struct hash){{1}}, &(struct hash){{2}}, 1, 1}, out);
+        break;
     case MESSAGE_ROLLOUT:
         rollout_message_encode(
             &(struct rollout_message){
@@ -339,11 +348,13 @@ void sample_message_encode(enum message_type type, struct buffer *out)
 
 static bool decode_since_1_1(enum message_type type, struct bytes body)
 {
+    CLEANUP(arena_deinit) struct arena arena = {0};
     switch (type) {
-    case MESSAGE_ROLLOUT: {
-        CLEANUP(arena_deinit) struct arena arena = {0};
+    case MESSAGE_AUDIT_UPLOAD:
+    case MESSAGE_AUDIT_RECEIPT:
+        return !audit_message_decode(body, &arena, &(struct audit_message){0});
+    case MESSAGE_ROLLOUT:
         return !rollout_message_decode(body, &arena, &(struct rollout_message){0});
-    }
     case MESSAGE_LIVE_RUN:
         return live_run_message_decode(body, &(struct live_run_message){0});
     case MESSAGE_MEMBER_CHANGE:

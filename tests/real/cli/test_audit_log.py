@@ -13,6 +13,8 @@ import store_files
 import suite
 from guide import follow
 
+DELETE_QUEUE = "DELETE FROM meta WHERE key LIKE 'audit-queue/%'"  # as a thief would
+
 
 def changes(node, *options):
     return node.ask("history", *options)["changes"]
@@ -25,17 +27,10 @@ class History(fleet_case.FleetCase):
         one.add("job", "--node", "w", "--cron", "0 2 29 2 *", "--", "true")
         one.run("run", "job", "--wait")
         one.stop()
-        for command in ("set", "job", "--", "id"), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--"), ("run", "job", "--env", "A=b"):
+        for command in ("set", "job", "--", "id"), ("set", "job", "--node", one.name), ("exec", *fleet.USER, "--node", "w", "--", "id"), ("run", "job", "--", "x"), ("run", "job", "--"), ("run", "job", "--env", "A=b"):
             self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
-        backfill = worker.run("run", "job", "--from", "2024-02-28", "--until", "2024-03-02", status=fleet.FAILED)
-        self.assertIn("only from a peer", " ".join(backfill.stderr.split()))
         worker.run("run", "job", status=None)
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")
-        one.start()
-        bob = "--operator", one.operator("bob")
-        fleet.wait_until(lambda: worker.run(*bob, "pause", "job", status=None).returncode in (0, 5), 60, "the worker knows the key")
-        self.assertIn("only from a peer", " ".join(worker.run("resume", "job", status=fleet.FAILED).stderr.split()))
-        self.assertNotIn("refused", worker.run(*bob, "resume", "job", status=None).stderr)
 
     def test_an_event_or_request_that_only_a_worker_had_is_listed_with_its_run(self):
         one = self.fleet.first_node()
@@ -48,6 +43,7 @@ class History(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "both have run")
         worker.stop()
         store_files.execute(worker, "DELETE FROM record WHERE kind IN (0x23, 0x50)")  # as their expiry would
+        store_files.execute(worker, DELETE_QUEUE)
         one.start()
         worker.start()
         fleet.wait_until(lambda: sorted(row["action"] for row in changes(one) if row["action"] in ("emit", "run")) == ["emit", "run"],
@@ -65,6 +61,7 @@ class History(fleet_case.FleetCase):
         fleet.wait_until(lambda: worker.ended("down", "ok"), 60, "the second job has run")
         worker.stop()
         store_files.execute(worker, "DELETE FROM record WHERE kind = 0x50")  # as its expiry would
+        store_files.execute(worker, DELETE_QUEUE)
         one.start()
         worker.start()
         fleet.wait_until(lambda: [row for row in changes(one) if row["action"] == "emit"], 60, "the event is listed")
@@ -251,7 +248,7 @@ class History(fleet_case.FleetCase):
         one.start("--store-size", "1M")
         ann = ("--operator", one.operator("ann"))
         worker = self.fleet.join("worker", one, "--worker")
-        one.run(*ann, "add", "job", *fleet.USER, "--node", "worker", "--", "true")
+        one.run(*ann, "add", "job", *fleet.USER, "--node", "worker", "--param", "A=", "--", "true")
         accepted, was_warned = 0, False
         while not (last := one.run(*ann, "set", "job", "--shell", f": {accepted} {'x' * 25000}", status=None)).returncode:
             accepted += 1
@@ -265,11 +262,15 @@ class History(fleet_case.FleetCase):
         self.assertIn("key ann has used up", one.run("status", status=None).stdout)
 
         fleet.wait_until(lambda: f": {accepted - 1} " in worker.run("export", status=None).stdout, 60, "the worker has the job")
-        worker.run(*ann, "pause", "job")
-        worker.run(*ann, "set", "job", "--node", one.name, "--env", "A=first", "--shell", ": smuggled")
-        fleet.wait_until(lambda: changes(one, "job")[0]["action"] == "pause", 60, "the pause has arrived")
-        self.assertNotIn("smuggled", one.run("export").stdout)
-        fleet.wait_until(lambda: all(word in worker.log_text() for word in ("smuggled", "A=first")), 30, "the worker has logged it")
+        one.stop()
+        for command in ("pause", "job"), ("resume", "job"), ("run", "job", "--param", "A=smuggled"):
+            worker.run(*ann, *command, status=None)
+        one.start("--store-size", "1M")
+        fleet.wait_until(lambda: [row["action"] for row in changes(one, "job")[:3]] == ["run", "resume", "pause"], 60, "all are listed")
+        fleet.wait_until(lambda: one.ask("show", "job")["paused"], 60, "the peer has taken only the pause")
+        self.assertIn("A=smuggled", worker.log_text())
+        fleet.wait_until(lambda: "key ann has used up" in worker.run("status", status=None).stdout, 60, "the worker knows")
+        self.assertIn("history of changes", worker.run(*ann, "run", "job", status=fleet.FAILED).stderr)
         one.add("other", "--operator", one.operator("bob"), "--", "true")
         self.assertEqual(one.ask(*ann, "key", "revoke", "bob", "--adopt", status=fleet.FAILED)["not_adopted"], ["other"])
         self.assertIn("revoked", one.ask("show", "other")["problem"])

@@ -25,15 +25,6 @@ class SilentChanges(fleet_case.FleetCase):
     def resume(self, stamp):
         return self.sign(PAUSE, {1: b"main", 2: b"job", 3: 1, 4: stamp, 6: os.urandom(32), 7: self.number})[0]
 
-    def test_a_worker_refuses_what_its_runs_would_not_carry_to_the_history(self):
-        worker, now = self.fleet.join("w", self.node, "--worker"), int(time.time() * 1000)
-        for namespace, is_refused in (b"other", True), (b"main", False):
-            values = self.sign(forgery.PARAMETERS, {1: namespace, 3: self.number, 6: now}, 2)[0]
-            event = self.sign(forgery.EVENT, {1: b"main", 2: b"go", 3: os.urandom(16), 5: now + 600000, 7: self.number, 1270: values}, 4)[0]
-            with contextlib.closing(control.Client(worker)) as client:
-                replies = b"".join(client.messages(forgery.encode({1: control.PUT_RECORDS, forgery.RECORDS_FIELD: event})))
-            self.assertEqual(b"only from a peer" in replies, is_refused)
-
     def submit(self, records):
         """Returns the exit status, and all replies."""
         request = control.field(1, control.PUT_RECORDS) + b"".join(control.field(forgery.RECORDS_FIELD, each) for each in records)
@@ -54,12 +45,6 @@ class SilentChanges(fleet_case.FleetCase):
         self.assertIn(b"too far behind", self.submit([record])[1])
         self.node = peer
         self.assertEqual(self.submit([record])[0], 0)
-
-    def test_a_worker_takes_no_change_to_the_pause_of_a_batch(self):
-        self.node = self.fleet.join("w", self.node, "--worker")
-        for kind in 1, 2:  # a pause can end another, like a resume
-            fields = {1: b"main", 2: forgery.one_off(), 3: 1, 6: os.urandom(32), 7: self.number} | forgery.tasks(kind)
-            self.assertIn(b"only from a peer", self.submit([self.sign(PAUSE, fields, 4)[0]])[1])
 
     def test_made_up_earlier_selections_are_listed(self):
         self.node.add("each", "--spread", "all", "--", "true")

@@ -53,6 +53,8 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_CHUNK:
     case MESSAGE_CHUNK_MAP:
     case MESSAGE_AUDIT:
+    case MESSAGE_AUDIT_UPLOAD:
+    case MESSAGE_AUDIT_RECEIPT:
     case MESSAGE_AUDIT_WANT:
     case MESSAGE_PROVISIONAL:
     case MESSAGE_LIVE_RUN:

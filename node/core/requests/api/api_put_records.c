@@ -101,9 +101,9 @@ static bool needs_whole_table(const struct api *api, struct bytes record)
            (!row || !row->active || row->is_withdrawn);
 }
 
-// Returns true if the record brings a command that may run on this node. A worker would start it at once, and
-// no peer might ever log it: by the time it is uploaded, it can be superseded, void or beyond its key's
-// share.
+// Returns true if the record brings a command that may run on this node, or replaces one. A peer must log
+// that first: the command could erase the worker's audit queue (ingest/audit_queue.h), which holds no
+// definitions.
 static bool brings_own_command(const struct api *api, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -114,58 +114,17 @@ static bool brings_own_command(const struct api *api, struct bytes record)
     struct parameter_set set;
     if (!own || envelope_parse(record, &envelope))
         return false;
-    if (envelope.kind == ENVELOPE_DEFINITION)
-        return !definition_decode(envelope.body, &arena, &definition) &&
-               directory_node_is_selected(own, &definition);
+    if (envelope.kind == ENVELOPE_DEFINITION && !definition_decode(envelope.body, &arena, &definition)) {
+        const struct table_job *row =
+            table_find_job(&api->self->table, definition.namespace_name, definition.name);
+        const struct definition present = table_record_as_definition(row ? row->active : NULL, &arena);
+        return directory_node_is_selected(own, &definition) ||
+               (row && row->active && directory_node_is_selected(own, &present));
+    }
     if (envelope.kind != ENVELOPE_RUN_REQUEST || run_request_decode(envelope.body, &arena, &request))
         return false;
     return run_request_changes_command(&request) ||
            (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
-}
-
-// A claim omits its cause if that has parameters which the job's signer may not read.
-static bool are_foreign(struct bytes parameters, const char *namespace_name)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct parameter_set set;
-    return parameters_open(parameters, &arena, &set) && strcmp(set.namespace_name, namespace_name) != 0;
-}
-
-// Returns true for an event or request that the claims of its runs would not carry to a peer's audit log.
-static bool eludes_claims(struct bytes record)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct envelope envelope;
-    struct run_request request;
-    struct event_record event;
-    const bool is_large = record.size > LIMIT_CAUSE_RECORD_SIZE_MAX;
-    if (envelope_parse(record, &envelope))
-        return false;
-    if (envelope.kind == ENVELOPE_EVENT && !event_record_decode(envelope.body, &arena, &event))
-        return is_large || are_foreign(event.parameters, event.namespace_name);
-    return envelope.kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope.body, &arena, &request) &&
-           (is_large || request.from_ms || are_foreign(request.parameters, request.namespace_name));
-}
-
-// Returns true if the record may end a pause of another key. On a worker, no peer might log that either.
-static bool lifts_foreign_pause(const struct api *api, struct bytes record)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct envelope envelope;
-    struct pause resume;
-    if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_PAUSE ||
-        pause_decode(envelope.body, &arena, &resume))
-        return false;
-    if (resume.tasks.kind) // the latest change of a batch's tasks wins, whichever key made the others
-        return true;
-    for (size_t i = 0; i < resume.lift_count; i++) {
-        const struct table_record *pause =
-            table_find_record(&api->self->table, &(struct record_id){resume.lifts[i]});
-        const struct node_id author = pause ? table_record_signer(pause) : (struct node_id){0};
-        if (!node_id_equal(&author, &envelope.signer))
-            return true;
-    }
-    return false;
 }
 
 // Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
@@ -177,14 +136,8 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
     if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
         return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
     if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
-        return "a worker keeps no history of changes, so it takes its commands, arguments and variables only "
+        return "a worker keeps no history of changes, so it takes its jobs, arguments and variables only "
                "from a peer; repeat this there, or with --url ssh://PEER";
-    if (fleet_is_worker(api->fleet, &api->self->id) && eludes_claims(record))
-        return "a worker keeps no history of changes, so it takes a backfill, a request of this size or "
-               "another namespace's parameters only from a peer; repeat this there, or with --url ssh://PEER";
-    if (fleet_is_worker(api->fleet, &api->self->id) && lifts_foreign_pause(api, record))
-        return "a worker keeps no history of changes, so it takes the pause of a batch or the end of another "
-               "key's pause only from a peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";

@@ -427,6 +427,8 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
         const struct authority_log_operator *key = &api->self->authority.operators[i];
         if (!key->is_revoked && pinned_share_names_key(backlogs, &key->id))
             report_key(api, &SHARE_BACKLOG, &key->id, found);
+        if (!key->is_revoked && audit_queue_refuses_work(&api->ingest->audit_queue, &key->id))
+            report_key(api, &SHARE_AUDIT_QUEUE, &key->id, found);
     }
     for (size_t i = 0; i < jobs->live.count; i++)
         if ((table = table_shares_find_used_up(jobs, &api->self->authority, &jobs->live.items[i].owner.id)))

@@ -24,8 +24,7 @@ static enum audit_urgency urgency_min(const struct self *self, const struct enve
     return AUDIT_WORK;
 }
 
-// Returns true if the record is new, and less urgent than `floor` or than its signer's share admits.
-static bool is_refused(const struct self *self, struct bytes record, enum audit_urgency floor)
+bool audit_gate_refuses_below(const struct self *self, struct bytes record, enum audit_urgency floor)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct envelope envelope;
@@ -47,12 +46,13 @@ static bool is_refused(const struct self *self, struct bytes record, enum audit_
 
 bool audit_gate_refuses(const struct self *self, struct bytes record)
 {
-    return is_refused(self, record, AUDIT_WORK);
+    return audit_gate_refuses_below(self, record, AUDIT_WORK);
 }
 
 bool audit_gate_refuses_upload(const struct self *self, struct bytes record)
 {
-    return is_refused(self, record, self->storage == EVENT_STORAGE_OK ? AUDIT_WORK : AUDIT_STOP);
+    return audit_gate_refuses_below(self, record,
+                                    self->storage == EVENT_STORAGE_OK ? AUDIT_WORK : AUDIT_STOP);
 }
 
 // Returns true if further pauses and resumes of the key could come to evict a record that is in effect. The
@@ -103,17 +103,20 @@ const char *audit_gate_find_evasion(const struct self *self, struct bytes record
                                                            : NULL;
 }
 
-// Returns true if the record is a request, unless the signer, and no other key, is known to have defined its
-// job.
-static bool is_foreign(const struct table *table, const struct node_id *signer, const struct record_id *id)
+// Returns true if the entry belongs in the log. The cancellation with which each `exec` ends does not, if its
+// signer, and no other key, is known to have defined the job.
+static bool is_listed(const struct self *self, const struct audit_entry *entry)
 {
-    const struct table_run_request *request = table_find_run_request(table, id);
-    if (!request)
-        return false;
-    const struct table_job *job = table_find_job(table, request->body.namespace_name, request->body.name);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct run_request request;
+    if (entry->class == AUDIT_EVENTS)
+        return audit_has_event_entries(&self->authority);
+    if (!entry->is_routine || run_request_decode(entry->envelope.body, &arena, &request))
+        return true;
+    const struct table_job *job = table_find_job(&self->table, request.namespace_name, request.name);
     for (const struct table_record *record = job ? job->records : NULL; record; record = record->next) {
         const struct node_id author = table_record_signer(record);
-        if (!node_id_equal(&author, signer))
+        if (!node_id_equal(&author, &entry->envelope.signer))
             return true;
     }
     return !job || !job->active;
@@ -222,7 +225,7 @@ static void log_authority(struct self *self, const struct envelope *envelope, co
                   entry.operator_.name, is_void ? " (void)" : "");
 }
 
-static void add_routine(struct self *self, const struct envelope *envelope, enum effect_write_class class)
+static void add_entry(struct self *self, const struct envelope *envelope, enum effect_write_class class)
 {
     outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
                                                        .class = class,
@@ -268,16 +271,14 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
         log_authority(self, envelope, hash, key);
     if (signer)
         note_parameters(self, envelope);
-    if (signer && envelope->kind == ENVELOPE_EVENT) {
+    if (signer && envelope->kind == ENVELOPE_EVENT)
         log_event(self, envelope, hash, signer->name, key);
-        if (audit_has_event_entries(&self->authority))
-            add_routine(self, envelope, class);
-    }
-    if (!signer || !audit_entry_read(envelope->raw, &scratch, &entry) ||
-        (entry.is_routine && !is_foreign(&self->table, &signer->id, id)))
+    if (!signer || !audit_entry_read(envelope->raw, &scratch, &entry) || !is_listed(self, &entry))
         return;
     if (entry.is_routine)
-        add_routine(self, envelope, class);
+        add_entry(self, envelope, class);
+    if (envelope->kind == ENVELOPE_EVENT)
+        return;
     if (audit_entry_is_redacted(&entry)) // the record's id could confirm a guess at its input
         hex_encode(&entry.private_hash, HASH_SIZE, hash);
     describe_command(self, &entry.envelope, &command);
@@ -291,6 +292,85 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
                       (const char *)command.data + at);
 }
 
+// --- records that only a worker has had ---
+
+bool audit_gate_read_upload(struct bytes record, struct audit_entry *ret)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0}; // these kinds are not redacted
+    struct envelope envelope;
+    return !envelope_parse(record, &envelope) &&
+           (envelope.kind == ENVELOPE_RUN_REQUEST || envelope.kind == ENVELOPE_EVENT ||
+            envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE) &&
+           audit_entry_read(record, &scratch, ret);
+}
+
+// Returns PERMISSION_GRANTED if the record was within its signer's scope, whatever has happened since.
+// Otherwise returns PERMISSION_OUT_OF_SCOPE or PERMISSION_BEHIND.
+static enum permission check_when_signed(const struct self *self, const struct envelope *envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct table_record_fields fields;
+    struct event_record event;
+    const bool is_event = envelope->kind == ENVELOPE_EVENT;
+    if (is_event ? event_record_decode(envelope->body, &arena, &event)
+                 : table_record_read(envelope, &arena, &fields))
+        return PERMISSION_OUT_OF_SCOPE;
+    const struct permission_request request =
+        is_event ? permission_for_run_request(event.namespace_name, "", event.stamp, event.authority_number)
+                 : table_record_request(&fields);
+    return request.authority_number > authority_log_get_head(&self->authority).number ? PERMISSION_BEHIND
+           : permission_was_granted(&self->authority, &envelope->signer, &request)    ? PERMISSION_GRANTED
+                                                                                   : PERMISSION_OUT_OF_SCOPE;
+}
+
+static struct hash mark_of(struct bytes record)
+{
+    return hash_tagged("katydid-logged-cause", record);
+}
+
+// Returns true if the record has had its line in the agent's log. Many workers may bring it, and many times.
+static bool is_reported(const struct self *self, const struct envelope *envelope, const struct record_id *id)
+{
+    const struct hash mark = mark_of(envelope->raw);
+    return event_set_find(&self->events, &id->hash) || table_find_record(&self->table, id) ||
+           verified_records_has(&self->verified, bytes_of(&mark, sizeof mark));
+}
+
+// Logs a verified record, which the store does not get otherwise.
+static void log_missed(struct self *self, const struct audit_entry *entry, const struct record_id *id)
+{
+    const struct hash mark = mark_of(entry->envelope.raw);
+    const enum effect_write_class class =
+        self->storage == EVENT_STORAGE_OK ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY;
+    if (is_listed(self, entry)) // also if it is reported, because there may have been no space then
+        add_entry(self, &entry->envelope, class);
+    if (is_reported(self, &entry->envelope, id))
+        return;
+    verified_records_add(&self->verified, bytes_of(&mark, sizeof mark));
+    audit_gate_on_accepted(self, &entry->envelope, id, class);
+}
+
+bool audit_gate_on_upload(struct self *self, struct bytes record)
+{
+    struct audit_entry entry;
+    struct record_id id;
+    if (!audit_gate_read_upload(record, &entry))
+        return true;
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(&self->authority, &entry.envelope.signer);
+    const enum permission permission = check_when_signed(self, &entry.envelope);
+    if (!signer || permission == PERMISSION_BEHIND)
+        return false;
+    if (permission != PERMISSION_GRANTED ||
+        envelope_verify(&entry.envelope, &self->fleet, &signer->key, &id)) {
+        self->rejected++;
+        return true;
+    }
+    log_missed(self, &entry, &id);
+    return signer->is_revoked ||
+           entry.urgency >= urgency_min(self, &entry.envelope, entry.class == AUDIT_EVENTS);
+}
+
 // Returns true if the operator's record is the run's cause, and a request is for that job and was in scope.
 static bool is_cause_of(const struct self *self, const struct envelope *envelope, const struct record_id *id,
                         const struct ledger_occurrence *run)
@@ -300,38 +380,23 @@ static bool is_cause_of(const struct self *self, const struct envelope *envelope
     char job[NAME_JOB_SIZE];
     if (!hash_equal(&id->hash, &run->cause))
         return false;
-    if (envelope->kind == ENVELOPE_EVENT)
-        return true;
-    if (run_request_decode(envelope->body, &arena, &request))
-        return false;
+    if (envelope->kind != ENVELOPE_RUN_REQUEST || run_request_decode(envelope->body, &arena, &request))
+        return envelope->kind == ENVELOPE_EVENT;
     name_join_job(request.namespace_name, request.name, job);
-    const struct permission_request permission = permission_for_request(&request);
-    return strcmp(job, run->job) == 0 &&
-           (request.authority_number > authority_log_get_head(&self->authority).number ||
-            permission_was_granted(&self->authority, &envelope->signer, &permission));
+    return strcmp(job, run->job) == 0 && check_when_signed(self, envelope) != PERMISSION_OUT_OF_SCOPE;
 }
 
 void audit_gate_on_cause(struct self *self, const struct ledger_occurrence *run, struct bytes record)
 {
-    struct envelope envelope;
-    if (!record.size || envelope_parse(record, &envelope) ||
-        (envelope.kind != ENVELOPE_EVENT && envelope.kind != ENVELOPE_RUN_REQUEST))
+    struct audit_entry entry;
+    if (!record.size || !audit_gate_read_upload(record, &entry))
         return;
     const struct authority_log_operator *signer =
-        authority_log_find_operator(&self->authority, &envelope.signer);
+        authority_log_find_operator(&self->authority, &entry.envelope.signer);
     if (!signer)
         return;
-    struct record_id id = envelope_id(&envelope, &self->fleet, &signer->key);
-    const struct hash mark = hash_tagged("katydid-logged-cause", record); // many workers may bring it
-    if (event_set_find(&self->events, &id.hash) || table_find_record(&self->table, &id) ||
-        !is_cause_of(self, &envelope, &id, run) ||
-        verified_records_has(&self->verified, bytes_of(&mark, sizeof mark)) ||
-        envelope_verify(&envelope, &self->fleet, &signer->key, &id))
-        return;
-    verified_records_add(&self->verified, bytes_of(&mark, sizeof mark));
-    const enum effect_write_class class =
-        self->storage == EVENT_STORAGE_OK ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY;
-    if (envelope.kind == ENVELOPE_RUN_REQUEST) // the store logs a request only with the record itself
-        add_routine(self, &envelope, class);
-    audit_gate_on_accepted(self, &envelope, &id, class);
+    struct record_id id = envelope_id(&entry.envelope, &self->fleet, &signer->key);
+    if (!is_reported(self, &entry.envelope, &id) && is_cause_of(self, &entry.envelope, &id, run) &&
+        !envelope_verify(&entry.envelope, &self->fleet, &signer->key, &id))
+        log_missed(self, &entry, &id);
 }

@@ -344,6 +344,11 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
         return refuse(result, permission_text(PERMISSION_EXPIRED));
     if (origin == INGEST_CLIENT && audit_gate_refuses(ingest->self, envelope->raw))
         return refuse(result, SHARE_AUDIT.refusal);
+    if (origin == INGEST_CLIENT &&
+        audit_gate_refuses_below(ingest->self, envelope->raw,
+                                 audit_queue_urgency_min(&ingest->audit_queue, &envelope->signer,
+                                                         envelope->kind == ENVELOPE_EVENT)))
+        return refuse(result, SHARE_AUDIT_QUEUE.refusal);
     if (origin == INGEST_CLIENT && requests_full_job(ingest, envelope))
         return refuse(result, SHARE_BACKLOG.refusal);
     const char *evasion =
@@ -454,6 +459,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
         ingest->ledger->audit.is_kept)
         audit_gate_on_accepted(ingest->self, &envelope, &ret_result->id,
                                write_class_of(ingest, &envelope, origin));
+    if (origin == INGEST_CLIENT && fleet_is_worker(ingest->fleet, &ingest->self->id))
+        audit_queue_add(&ingest->audit_queue, bytes);
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id) &&
         !is_lifted_pause(ingest, &envelope, &ret_result->id))

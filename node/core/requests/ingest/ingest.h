@@ -9,6 +9,7 @@
 
 #include "node/core/fleet/state/ingest_outcome.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/requests/ingest/audit_queue.h"
 #include "node/core/requests/ingest/held_records.h"
 #include "node/core/requests/ingest/refused_records.h"
 #include "node/core/requests/query/node_metrics.h"
@@ -26,6 +27,7 @@ struct ingest {
     struct runs *runs;
     struct schedule *schedule;
     struct takeovers *takeovers;
+    struct audit_queue audit_queue;
     struct held_records held;
     struct refused_records refused;
     struct timeout sweep_timer;  // of ingest/withdrawals.c

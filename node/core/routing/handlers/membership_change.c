@@ -364,6 +364,7 @@ void fleet_pump(struct core *core)
         keys_record_update(&core->ingest);
         groups_follow_fleet(&core->groups);
         live_reports_follow_fleet(&core->schedule);
+        audit_queue_follow_fleet(&core->ingest.audit_queue);
         timer_hasten(core->answers.watch.timers, &core->answers.watch.timer);
         topics_wake(&core->answers, &(struct hash){0}, TOPICS_DOUBT_MS);
     }

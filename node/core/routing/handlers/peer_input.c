@@ -204,6 +204,10 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
         return audit_log_on_want(&core->ledger.audit, from, body);
     case MESSAGE_AUDIT:
         return audit_log_on_entries(&core->ledger.audit, from, body);
+    case MESSAGE_AUDIT_UPLOAD:
+        return audit_queue_on_upload(&core->ingest.audit_queue, from, body);
+    case MESSAGE_AUDIT_RECEIPT:
+        return audit_queue_on_receipt(&core->ingest.audit_queue, body);
     case MESSAGE_CHUNK_MAP:
         return swarm_on_map(&core->ledger.contents, from, body);
     case MESSAGE_ECHO:
@@ -301,7 +305,7 @@ static bool is_request(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
            type == MESSAGE_MEMBERS_WANT || type == MESSAGE_VOTE_COPY_WANT || type == MESSAGE_CHUNK_WANT ||
-           message_is_query(type) || !message_is_known(type);
+           type == MESSAGE_AUDIT_UPLOAD || message_is_query(type) || !message_is_known(type);
 }
 
 static bool is_from_worker(const struct core *core, const struct link *link)

@@ -32,7 +32,7 @@ static void load_record(struct core *core, struct bytes envelope)
         sync_wait(&core->net, &no_node, envelope);
 }
 
-// Reads a time that a step of the schema has stored.
+// Reads a number of up to 15 digits, such as a time that a step of the schema has stored.
 static int64_t decimal_of(struct bytes digits)
 {
     int64_t number = 0;
@@ -73,6 +73,9 @@ static void load_meta(struct core *core, const char *key, struct bytes value)
         withdrawals_load(&core->ingest, value);
     else if (strcmp(key, AUDIT_META) == 0)
         core->ledger.audit.is_kept = true;
+    else if (strncmp(key, AUDIT_QUEUE_META_PREFIX, strlen(AUDIT_QUEUE_META_PREFIX)) == 0)
+        audit_queue_load(&core->ingest.audit_queue,
+                         (uint64_t)decimal_of(bytes_of_text(key + strlen(AUDIT_QUEUE_META_PREFIX))), value);
     else if (strncmp(key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
         ensured_load(&core->sources, key, value);
     else if (strncmp(key, ROLLOUT_META_PREFIX, strlen(ROLLOUT_META_PREFIX)) == 0)

@@ -44,6 +44,36 @@ static void a_request_is_logged_although_its_key_was_narrowed_since(void **state
         is_logged((struct ledger_occurrence){.job = "main/backup", .cause = request.id.hash}, &request));
 }
 
+static bool is_upload_logged(const struct support_record *record)
+{
+    support_core_drain(core);
+    assert_true(audit_gate_on_upload(&core->self, buffer_view(&record->envelope)));
+    return support_core_next(core, EFFECT_STORE) != NULL;
+}
+
+static void a_stolen_worker_uploads_no_forgery_no_definition_and_nothing_out_of_scope(void **state)
+{
+    (void)state;
+    CLEANUP(support_record_deinit)
+    struct support_record request = support_run_request(&core->keys, &core->keys.alice, "backup", 1),
+                          job = support_define(&core->keys, &core->keys.alice, "backup", 1, 1);
+    assert_true(is_upload_logged(&request));
+    assert_false(is_upload_logged(&job));
+    request.envelope.data[ENVELOPE_SIGNATURE_OFFSET] ^= 1;
+    assert_false(is_upload_logged(&request));
+
+    struct scope other = support_scope_all();
+    other.namespaces = (const char *const[]){"lab"};
+    CLEANUP(buffer_deinit) struct buffer narrowing = {0};
+    uint64_t needed;
+    support_trust_entry(&core->keys.trust, support_operator(SUPPORT_ALICE, &other), &narrowing);
+    CLEANUP(support_record_deinit)
+    struct support_record later = support_run_request(&core->keys, &core->keys.alice, "backup", 2);
+    assert_false(audit_gate_on_upload(&core->self, buffer_view(&later.envelope))); // its grant is unknown
+    assert_int_equal(authority_log_add(&core->self.authority, buffer_view(&narrowing), &needed), 0);
+    assert_false(is_upload_logged(&later));
+}
+
 static size_t count_pulls(void)
 {
     struct audit_log *log = &core->ledger.audit;
@@ -73,6 +103,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(a_request_is_logged_only_with_a_run_that_it_has_caused),
         SUPPORT_CORE_TEST(a_request_is_logged_although_its_key_was_narrowed_since),
+        SUPPORT_CORE_TEST(a_stolen_worker_uploads_no_forgery_no_definition_and_nothing_out_of_scope),
         SUPPORT_CORE_TEST(history_asks_all_peers_once_one_has_returned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,96 @@
+# test_audit_queue.py - what a key hands to a worker reaches `history`, whatever happens to the key or its job.
+import contextlib
+import os
+import time
+
+import control
+import fleet
+import fleet_case
+import needs
+import store_files
+import test_history_forgery as forgery
+
+
+class AuditQueue(fleet_case.FleetCase):
+    sign = forgery.Forgery.sign
+
+    def start(self, *options):
+        self.peer = self.fleet.node("peer")
+        self.peer.init()
+        self.peer.start(*options)
+        self.key_file, self.stamp = self.peer.operator("guest", "--namespace", "main", *fleet.USER), 0
+        self.guest = "--operator", self.key_file
+        self.worker = self.fleet.join("w", self.peer, "--worker")
+        self.peer.add("job", *self.guest, "--node", "w", "--event", "go", "--keep-runs", "1", "--", "true")
+        fleet.wait_until(lambda: self.worker.run("show", "job", status=None).returncode == 0, 60, "the worker has the job")
+        self.number = self.peer.status()["authority_number"]
+
+    def actions(self, node=None):
+        return [row["action"] for row in reversed((node or self.peer).ask("history", "--by", "guest", "--since", "1d")["changes"])]
+
+    def emit_large(self):
+        """Returns the replies to an event of 4 kB that starts nothing."""
+        needs.module("nacl").check()
+        record, _ = self.sign(forgery.EVENT, {1: b"main", 2: b"filler", 3: os.urandom(16), 5: int(time.time() + 600) * 1000,
+                                              6: bytes(4000), 7: self.number}, 4)
+        with contextlib.closing(control.Client(self.worker)) as client:
+            return b"".join(client.messages(forgery.encode({1: control.PUT_RECORDS, forgery.RECORDS_FIELD: record})))
+
+    def is_refused(self):
+        return "key guest has used up" in self.worker.run("status", status=None).stdout
+
+    def test_commands_are_listed_although_their_key_and_job_are_gone(self):
+        self.start()
+        self.peer.stop()
+        for command in ("emit", "go"), ("run", "job"), ("pause", "job"), ("resume", "job"), ("rm", "job"):
+            self.worker.run(*self.guest, *command, status=None)
+        self.worker.kill()
+        self.peer.start()
+        self.peer.run(*self.guest, "rm", "job")
+        self.peer.run("key", "revoke", "guest")
+        self.worker.start()
+        fleet.wait_until(lambda: self.actions() == ["add", "rm", "emit", "run", "pause", "resume", "rm"], 60, "all are listed")
+        self.assertEqual(self.peer.log_text().count(" emitted main/go "), 1)
+        fleet.wait_until(lambda: not store_files.query(self.worker, "SELECT 1 FROM meta WHERE key LIKE 'audit-queue/%'"), 60,
+                         "the worker has deleted its copies")
+
+    def test_a_worker_without_a_peer_refuses_what_it_cannot_keep(self):
+        self.start()
+        self.peer.stop()
+        count = 0
+        while b"has used up" not in self.emit_large():
+            count += 1
+            self.assertLess(count, 300)
+        self.assertTrue(self.is_refused())
+        self.worker.run(*self.guest, "run", "job", status=None)
+        fleet.wait_until(lambda: self.worker.ended("job", "ok"), 60, "events have a share of their own")
+        self.peer.start()
+        fleet.wait_until(lambda: not self.is_refused(), 60, "the queue has drained")
+        fleet.wait_until(lambda: self.actions().count("emit") == count, 60, "every event is listed")
+
+    def test_a_worker_refuses_a_key_whose_share_of_the_history_is_full(self):
+        self.start("--store-size", "4M")
+        count = 0
+        while b"has used up" not in (replies := self.emit_large()):
+            count += 1
+            self.assertLess(count, 370, "the peer drops entries from 375 on")
+            if count % 100 == 0 or count > 260 and count % 20 == 0:
+                fleet.wait_until(lambda: self.actions().count("emit") == count, 60, "the peer keeps up")
+        self.assertIn(b"history of changes", replies)
+        fleet.wait_until(lambda: self.actions().count("emit") == count, 60, "every event is listed")
+        self.assertEqual(self.peer.ask("history")["gaps"], [])
+
+    def test_a_worker_that_becomes_the_only_peer_logs_its_queue(self):
+        self.start()
+        self.peer.run("role", "w", "peer")
+        fleet.wait_until(lambda: not self.worker.is_worker(), 60, "it is a peer")
+        self.peer.stop()
+        self.worker.stop()
+        record, _ = self.sign(forgery.PAUSE, {1: b"main", 2: b"job", 3: 1, 7: self.number}, 4)
+        store_files.execute(self.worker, f"INSERT INTO meta VALUES ('audit-queue/1', x'{record.hex()}')")
+        self.worker.start()
+        fleet.wait_until(lambda: self.actions(self.worker) == ["add", "pause"], 60, "the pause is listed")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
