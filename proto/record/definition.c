@@ -487,6 +487,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_PARTS(1100, struct definition, trigger_ids, trigger_id_count, LIMIT_TRIGGER_COUNT_MAX,
                 struct trigger_id, &TRIGGER_ID),
     CODEC_STAMP(1101, struct definition, relaxed_since),
+    CODEC_NUMBER(1102, struct definition, webhook_position, 0, LIMIT_TRIGGER_COUNT_MAX - 1),
     CODEC_TEXT(21, struct definition, zone, LIMIT_NAME_SIZE_MAX),
     CODEC_NUMBER(24, struct definition, catch_up, 0, DEFINITION_CATCH_UP_ALL),
     CODEC_SPAN(25, struct definition, catch_up_within_ms),

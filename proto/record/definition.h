@@ -163,7 +163,7 @@ struct definition_blackout {
     uint64_t length_ms;
 };
 
-struct definition_webhook { // lets HTTP requests fire the job's first event trigger; zeroed if there is none
+struct definition_webhook { // lets HTTP requests fire definition_webhook_trigger(); zeroed if there is none
     struct hash token;      // definition_hash_token() of the secret part of the URL
     const char *gateways;   // comma-separated names of the nodes that accept requests
     // Comma-separated NAME@MS, or NULL: the deliveries that the node has signed before that Unix time stay
@@ -270,6 +270,7 @@ struct definition {
     size_t trigger_id_count;
     uint64_t
         relaxed_since; // stamp of the last edit that eased a kept trigger's blackouts, dates or pacing, or 0
+    uint32_t webhook_position; // of the webhook's trigger if edits have put another event trigger first, or 0
     // time zone, such as "UTC", "Europe/Berlin", "local" or "TZ=JST-9"; never empty, and never a path that
     // leaves the zone directory
     const char *zone;
@@ -415,6 +416,7 @@ uint32_t definition_default_rate(const struct definition_trigger *trigger);
 uint32_t definition_rate_parts(const struct definition *definition);
 
 // Returns the trigger that the job's webhook fires, or NULL if the job has no webhook or no event trigger.
+// That is the first event trigger, and then the same one for as long as edits keep it.
 const struct definition_trigger *definition_webhook_trigger(const struct definition *definition);
 struct hash definition_hash_token(const char *token); // the form in which a webhook's token is stored
 

@@ -98,7 +98,8 @@ uint32_t definition_default_rate(const struct definition_trigger *trigger)
 
 const struct definition_trigger *definition_webhook_trigger(const struct definition *definition)
 {
-    for (size_t i = 0; definition->webhook.gateways && i < definition->trigger_count; i++)
+    for (size_t i = definition->webhook_position;
+         definition->webhook.gateways && i < definition->trigger_count; i++)
         if (definition->triggers[i].kind == DEFINITION_EVENT)
             return &definition->triggers[i];
     return NULL;
@@ -252,6 +253,7 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->trigger_ids = of->trigger_ids;
     definition->trigger_id_count = of->trigger_id_count;
     definition->relaxed_since = of->relaxed_since;
+    definition->webhook_position = of->webhook_position;
     definition->drops = of->drops;
     definition->drop_count = of->drop_count;
     definition->retry_since = of->retry_since;

@@ -152,11 +152,26 @@ static struct trigger_id inherit_run_ids(const struct definition *definition, co
     return (struct trigger_id){0};
 }
 
+// Lets the webhook go on firing the same trigger, which its waiting requests and its limits belong to.
+static void keep_webhook(struct definition *definition, const struct definition *before)
+{
+    const struct definition_trigger *hooked = definition_webhook_trigger(before),
+                                    *first = definition_webhook_trigger(definition);
+    if (!hooked || !first)
+        return;
+    const struct trigger_id id = trigger_id_at(before, (size_t)(hooked - before->triggers));
+    const size_t position = trigger_position(definition, id.number);
+    if (trigger_id_of(definition, id.number).schedule_version == id.schedule_version &&
+        first != &definition->triggers[position])
+        definition->webhook_position = (uint32_t)position;
+}
+
 void trigger_ids_renew(struct definition *definition, const struct definition *before)
 {
     definition->schedule_version = MIN_OF(before->schedule_version + 1, (uint64_t)INT64_MAX);
     definition->since = definition->stamp;
     definition->relaxed_since = 0;
+    definition->webhook_position = 0;
     definition->trigger_id_count = 0;
 }
 
@@ -194,4 +209,5 @@ void trigger_ids_inherit(struct definition *definition, const struct definition 
                                          (uint16_t)__builtin_ctz(~taken)};
         taken |= 1U << ids[i].number;
     }
+    keep_webhook(definition, before);
 }

@@ -32,8 +32,8 @@ size_t trigger_number_end(const struct definition *definition); // the highest n
 // Returns false unless the definition lists no ids, or one for each trigger with distinct numbers.
 bool trigger_ids_are_valid(const struct definition *definition);
 
-// Sets `schedule_version`, `since`, `relaxed_since` and `trigger_ids` of an edit of `before`, whose `stamp`
-// is set. `definition` may then point to `ids`.
+// Sets `schedule_version`, `since`, `relaxed_since`, `webhook_position` and `trigger_ids` of an edit of
+// `before`, whose `stamp` is set. `definition` may then point to `ids`.
 void trigger_ids_inherit(struct definition *definition, const struct definition *before,
                          struct trigger_id ids[LIMIT_TRIGGER_COUNT_MAX]);
 // Sets the same fields so that all triggers are new, which nodes before 1.2 understand.

@@ -61,6 +61,7 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->schedule_version = 1;
     definition->since = stamp;
     definition->relaxed_since = 0;
+    definition->webhook_position = 0;
     definition->trigger_id_count = 0;
     definition->drop_count = 0;
     definition->retry_since = 0;

@@ -396,9 +396,7 @@ struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
         // edit that is dated in the future cannot be ordered against the cause.
         if (triggered_ms < replaced->until_ms && replaced->until_ms <= jobs->self->wall_ms &&
             jobs_resumed_ms(job) < replaced->until_ms && load_replaced(&version, &of, &replaced->id) &&
-            (run_kind_of_key(key) == RUN_EVENT ||
-             version.replaced.schedule_version == job->spec.schedule_version ||
-             jobs_find_trigger(job, key->schedule_version, key->trigger)) &&
+            (run_kind_of_key(key) == RUN_EVENT || run_version_is_of_schedule(job, key)) &&
             !is_enabled_by_edit(&of, &version.replaced))
             return replaced->id;
     }

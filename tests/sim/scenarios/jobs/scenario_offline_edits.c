@@ -314,6 +314,26 @@ static void run_that_loses_its_summary_to_an_edit_is_in_status(void **state)
     }
 }
 
+static void manual_run_keeps_its_version_through_an_edit_of_the_triggers(void **state)
+{
+    (void)state;
+    for (int is_replaced = 0; is_replaced < 2; is_replaced++) {
+        struct sim *sim = begin_offline(BY_EVENT);
+        struct sim_job job = sim_jobs_find(sim, "work")->job;
+        const struct hash first = sim_jobs_find(sim, "work")->definition;
+        scenario_until(sim, "2026-09-22 10:04:00");
+        scenario_run_now(sim->nodes[0], "work");
+        sim_run(sim, SECONDS(5));
+        job.has_idle_trigger = !is_replaced;
+        job.waits = is_replaced ? &AFTER_PACK : job.waits;
+        scenario_define(sim->nodes[0], &job);
+        bring_back(sim);
+        assert_int_equal(scenario_starts(sim, "work"), 1);
+        assert_true(hash_equal(last_version(sim), &first));
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +345,7 @@ int main(void)
         cmocka_unit_test(late_task_is_missed_if_its_dependency_is_removed),
         cmocka_unit_test(success_without_a_summary_is_in_status),
         cmocka_unit_test(run_that_loses_its_summary_to_an_edit_is_in_status),
+        cmocka_unit_test(manual_run_keeps_its_version_through_an_edit_of_the_triggers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -248,6 +248,29 @@ static void another_node_can_neither_forge_nor_suppress_a_delivery(void **state)
     scenario_end(sim);
 }
 
+static void waiting_requests_keep_their_version_if_a_trigger_is_put_in_front(void **state)
+{
+    (void)state;
+    struct sim_job job = DEPLOY;
+    job.work[0] = "for=20000";
+    struct sim *sim = begin(3, &job);
+    const struct hash first = sim_jobs_find(sim, "deploy")->definition;
+    for (uint8_t id = 1; id <= 8; id++)
+        assert_true(deliver(sim->nodes[0], id));
+    job.has_idle_trigger = true;
+    for (job.keep_runs = 100; job.keep_runs < 102; job.keep_runs++) { // a further edit changes nothing
+        sim_run(sim, SECONDS(5));
+        scenario_define(sim->nodes[0], &job);
+    }
+    sim_run(sim, SECONDS(5));
+    assert_true(deliver(sim->nodes[0], 9));
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "deploy"), 9);
+    for (size_t i = 0; i < 9; i++)
+        assert_int_equal(hash_equal(&sim->check->starts[i].definition, &first), i < 8);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +282,7 @@ int main(void)
         cmocka_unit_test(a_late_copy_starts_nothing_and_the_id_lasts_a_day),
         cmocka_unit_test(an_accepted_delivery_that_cannot_run_gets_a_record),
         cmocka_unit_test(another_node_can_neither_forge_nor_suppress_a_delivery),
+        cmocka_unit_test(waiting_requests_keep_their_version_if_a_trigger_is_put_in_front),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
