@@ -70,6 +70,7 @@ struct run {
     bool is_checked;         // see FRAME_CHECKED
     struct hash command;     // this and the next: the values of services.h at the start of a service
     uint64_t secrets_stamp;
+    uint64_t ensured_version; // with `ensure`: the job's version that the node is on once this starts, or 0
 
     bool is_frozen;       // the runner was told to freeze the run (scheduler/queue_dispatch.h)
     int64_t limit_ms;     // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never

@@ -197,8 +197,12 @@ void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run
         return;
     if (!version) // the start was claimed before the edit
         version = rollout->fallback_selects_self ? &rollout->fallback : &rollout->current;
-    if (job->spec.is_service || version == &rollout->current) // otherwise review_undoing() does
+    if (job->spec.is_service)
         note_version(schedule, job, version);
+    else if (version == &rollout->current && rollout->own.phase < ROLLOUT_FAILED)
+        move(schedule, job, ROLLOUT_TRIAL, "");
+    if (!job->spec.is_service) // the fallback counts only after its success, in review_undoing()
+        run->ensured_version = version == &rollout->current ? version->number : 0;
     run->start.definition = version->id;
     // The last good version of the fleet is checked where it has failed, so that it cannot look healthy
     // there.
@@ -208,6 +212,14 @@ void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run
     run->command = version->digest;
     if (run->start.is_trial && rollout->own.phase == ROLLOUT_TRIAL)
         rollout->own.run = run->id;
+}
+
+void trial_on_start(struct schedule *schedule, struct job *job, const struct run *run)
+{
+    if (!job || !job->rollout || !run->ensured_version)
+        return;
+    job->rollout->own.version = run->ensured_version;
+    publish(schedule, job);
 }
 
 // Returns the uptime within which the end of a service undoes its commit.
@@ -296,7 +308,7 @@ static void review_ensured(struct schedule *schedule, struct job *job)
         review_undoing(schedule, job, last->status);
     if (ended != current || last->secrets_stamp != current->secrets_stamp)
         return;
-    if (job->rollout->own.phase != ROLLOUT_TRIAL || job->rollout->own.version != current->number)
+    if (last->status != LEDGER_CANCELLED) // only trial_on_start() knows whether such a run had started
         note_version(schedule, job, current);
     if (last->status == LEDGER_OK) {
         move(schedule, job, ROLLOUT_COMMITTED, "");

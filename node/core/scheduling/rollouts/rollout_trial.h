@@ -21,6 +21,8 @@ void trial_on_answer(struct schedule *schedule, struct job *job, bool is_admitte
 void trial_on_frame(struct schedule *schedule, const struct frame *frame); // FRAME_PREPARE or FRAME_CHECKED
 // Call before each START of any job. Sets the version that the run starts, and whether it is on trial.
 void trial_on_launch(struct schedule *schedule, struct job *job, struct run *run);
+// Call when a command has started, which may be long after its launch, or never. `job` may be NULL.
+void trial_on_start(struct schedule *schedule, struct job *job, const struct run *run);
 void trial_on_result(struct schedule *schedule, struct job *job, const struct run *run,
                      const struct ledger_result *result);
 // Returns a static reason if the service's run has to make way for another version or secret, otherwise NULL.

@@ -434,6 +434,7 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     if (job_of(schedule, run))
         run->root = cause_root(schedule->sources, job_of(schedule, run), &run->key);
     record_start(schedule, run, frame->started_ms);
+    trial_on_start(schedule, job_of(schedule, run), run);
     plan_check(schedule, run);
     const struct ledger_result so_far = result_of(run, LEDGER_OPEN, REASON_CONST(RUNNING));
     subscriptions_result(&schedule->answers->watch, job_of(schedule, run), &so_far);

@@ -1,8 +1,11 @@
 // scenario_ensure.c - jobs that run once per version on every node, through power cuts, pauses and the loss
 // of history.
 #include "proto/local/control_protocol.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "tests/sim/world/scenario.h"
+
+#include <string.h>
 
 static const struct definition_trigger ENSURE = {.kind = DEFINITION_ENSURE};
 
@@ -159,6 +162,54 @@ static void a_missed_version_gets_another_run(void **state)
     scenario_end(sim);
 }
 
+static void copy_version(const struct control_reply *reply, void *version)
+{
+    if (reply->kind == CONTROL_REPLY_JOB && strcmp(reply->is.job.job, "main/app") == 0) {
+        assert_int_equal(reply->is.job.rollout.group_count, 1);
+        *(uint64_t *)version = reply->is.job.rollout.groups[0].version;
+    }
+}
+
+static uint64_t version_after(struct sim *sim, uint64_t span_ms)
+{
+    uint64_t version = 0;
+    sim_run(sim, span_ms);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_JOBS, .job = "", .run = ""},
+                     copy_version, &version);
+    return version;
+}
+
+// The second version is cancelled while it waits for a group's permit, waits for the runner, or runs.
+static void a_version_counts_on_a_node_only_once_it_has_started(void **state)
+{
+    (void)state;
+    enum { QUEUED, REFUSED, RUNNING };
+    static const struct conditions_item CHARGED = {.kind = CONDITIONS_BATTERY, .limit_centi = 3000};
+    const struct sim_job job = {
+        .group = {.name = "disk", .limit = 1}, .when = {&CHARGED, 1}, .work = {"for=60000"}};
+    for (int stage = QUEUED; stage <= RUNNING; stage++) {
+        struct sim *sim = scenario_begin(7, 2, "2026-09-22 10:00:20");
+        const uint64_t expected = stage == RUNNING ? 2 : 1;
+        define(sim, 1, job);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "other",
+                                                         .at_ms = scenario_time("2026-09-22 10:02:00"),
+                                                         .group = job.group,
+                                                         .work = {stage == QUEUED ? "for=120000" : "for=1"}});
+        assert_int_equal(version_after(sim, MINUTES(2)), 1);
+        sim->nodes[1]->runner.when_rule = stage == REFUSED ? FRAME_RULE_PENDING : 0;
+        sim->nodes[1]->runner.when_reading = REASON_CONST(WAITS_FOR_FILES);
+        define(sim, 2, job);
+        assert_int_equal(version_after(sim, SECONDS(20)), expected);
+        scenario_cancel(sim->nodes[0], "app");
+        assert_int_equal(version_after(sim, SECONDS(20)), expected);
+        sim->nodes[1]->runner.when_rule = 0;
+        cut_power(sim, SECONDS(30));
+        assert_int_equal(version_after(sim, MINUTES(15)), expected);
+        assert_int_equal(scenario_starts(sim, "app"), expected);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +219,7 @@ int main(void)
         cmocka_unit_test(a_command_that_takes_its_node_down_is_given_up),
         cmocka_unit_test(a_failure_is_retried_and_outlasts_its_history),
         cmocka_unit_test(only_the_newest_version_runs_after_a_blackout_or_pause),
+        cmocka_unit_test(a_version_counts_on_a_node_only_once_it_has_started),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
