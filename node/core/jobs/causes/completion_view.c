@@ -77,8 +77,8 @@ bool completions_records_unreached(const struct trigger_sources *sources, const 
 bool completions_takes_all(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream, const char *job)
 {
-    return completions_is_step_after(downstream, job) &&
-           completions_records_unreached(sources, downstream->job);
+    return completions_follows(downstream, job, true) &&
+           (!downstream->is_step || completions_records_unreached(sources, downstream->job));
 }
 
 bool completions_ends_step(const struct trigger_sources *sources, const struct event_row *row)

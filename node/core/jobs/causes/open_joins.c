@@ -1,7 +1,6 @@
 #include "node/core/jobs/causes/open_joins.h"
 
 #include "crdt/hlc_stamp.h"
-#include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
@@ -189,20 +188,6 @@ static bool is_foreign(const struct pass *pass, const struct join_key *key)
     return may_be_local;
 }
 
-// Returns true if `upstream` has a due time in the key's window, later than the join's definition.
-static bool is_due_in_window(const struct job *upstream, const struct upstream_trigger *of,
-                             const struct join_key *key)
-{
-    const int64_t after_ms = MAX_OF(key->key.root.time_ms - 1, of->since_ms);
-    for (size_t i = 0; key->key.end_ms > after_ms && i < upstream->trigger_count; i++) {
-        int64_t due_ms = 0;
-        if (upstream->triggers[i].compiled && due_next(upstream->triggers[i].compiled, after_ms, &due_ms) &&
-            due_ms < key->key.end_ms)
-            return true;
-    }
-    return false;
-}
-
 // Finds an upstream job from which the key can expect a result. Returns false if there is none.
 static bool find_awaited(const struct trigger_sources *sources, const struct upstream_trigger *of,
                          const struct join_key *key, uint8_t *ret_index)
@@ -211,7 +196,7 @@ static bool find_awaited(const struct trigger_sources *sources, const struct ups
         const struct job *upstream = has_part(key, i) ? NULL : jobs_find(sources->jobs, of->trigger->jobs[i]);
         if (upstream &&
             ((key->is_scheduled && stored_joins_time_ms(key) > stamp_wall_ms(jobs_first_since(upstream))) ||
-             is_due_in_window(upstream, of, key))) {
+             stored_joins_is_due_in_window(upstream, key, of->since_ms))) {
             *ret_index = (uint8_t)i;
             return true;
         }
@@ -352,8 +337,7 @@ void joins_end(struct trigger_sources *sources, struct job *job, uint16_t trigge
         if (key->state <= JOIN_WAITING &&
             (key->is_own ||
              (key->arrived_ms > sources->self->wall_ms - REVIEW_MS && last_result_ms(key) > since_ms)) &&
-            !(is_edited &&
-              stored_joins_is_continued(sources, pass.join, key, jobs_definition(sources->jobs, job))))
+            !(is_edited && stored_joins_is_continued(sources, pass.join, key, job)))
             end_key(&pass, key, outcome);
     stored_joins_end(sources, pass.join);
 }

@@ -1,5 +1,6 @@
 #include "node/core/jobs/causes/stored_joins.h"
 
+#include "node/calendar/due_times.h"
 #include "node/core/effect.h"
 #include "node/core/fleet/state/clock_trust.h"
 #include "node/core/fleet/state/self.h"
@@ -159,18 +160,46 @@ struct join_key *stored_joins_add(struct join *join, const struct join_key *fiel
 
 // --- the disk ---
 
-static bool awaits(const struct join *join, const struct join_key *key, const struct job *upstream)
+// Returns true if a run of `upstream` has ended for the key. That of an old key may have left memory, so any
+// later run then stands for it.
+static bool has_ended(const struct trigger_sources *sources, const struct job *job,
+                      const struct join_key *key, const struct job *upstream)
+{
+    for (size_t i = 0; i < sources->completions.count; i++) {
+        const struct completions_item *item = sources->completions.items[i];
+        if (upstream_has_key(&item->result, &key->key) && strcmp(item->result.job, upstream->name) == 0 &&
+            completions_is_followed(job, item) && completions_is_final(sources, item))
+            return true;
+    }
+    return key->opened_ms < sources->self->wall_ms - COMPLETIONS_WINDOW_MS &&
+           outcomes_of(upstream)->last.due_ms >= stored_joins_time_ms(key);
+}
+
+bool stored_joins_is_due_in_window(const struct job *upstream, const struct join_key *key, int64_t since_ms)
+{
+    const int64_t after_ms = MAX_OF(key->key.root.time_ms - 1, since_ms);
+    for (size_t i = 0; key->key.end_ms > after_ms && i < upstream->trigger_count; i++) {
+        int64_t due_ms = 0;
+        if (upstream->triggers[i].compiled && due_next(upstream->triggers[i].compiled, after_ms, &due_ms) &&
+            due_ms < key->key.end_ms)
+            return true;
+    }
+    return false;
+}
+
+static bool lacks_part(const struct join *join, const struct join_key *key, const struct job *upstream)
 {
     const uint64_t origin = completions_origin_of(upstream->name);
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
         if (join->origins[i] == origin && (i >= key->part_count || !key->parts[i].first_ms))
-            return outcomes_of(upstream)->last.due_ms < stored_joins_time_ms(key);
+            return true;
     return false;
 }
 
 bool stored_joins_is_continued(const struct trigger_sources *sources, const struct join *join,
-                               const struct join_key *key, const struct definition *next)
+                               const struct join_key *key, const struct job *job)
 {
+    const struct definition *next = jobs_definition(sources->jobs, job);
     // No further result is expected for a past window, or for one that only manual runs have opened.
     if (key->unreached ||
         (key->key.end_ms && (key->key.end_ms <= sources->self->wall_ms || !key->is_scheduled)))
@@ -179,7 +208,9 @@ bool stored_joins_is_continued(const struct trigger_sources *sources, const stru
         for (size_t k = 0; next->triggers[i].kind == DEFINITION_AFTER && k < next->triggers[i].job_count;
              k++) {
             const struct job *upstream = jobs_find_present(sources->jobs, next->triggers[i].jobs[k]);
-            if (upstream && awaits(join, key, upstream))
+            if (upstream && lacks_part(join, key, upstream) &&
+                (stored_joins_is_due_in_window(upstream, key, sources->self->wall_ms) ||
+                 !has_ended(sources, job, key, upstream)))
                 return true;
         }
     return false;

@@ -88,9 +88,11 @@ struct join_key *stored_joins_find(const struct join *join, const struct hash *c
 struct join_key *stored_joins_add(struct join *join, const struct join_key *fields, size_t part_count);
 // Returns the wall time of the key's root, or when it was opened if the root has no time.
 int64_t stored_joins_time_ms(const struct join_key *key);
-// Returns true if the job's edited definition `next` follows an upstream job that has yet to end for the key.
+// Returns true if `upstream` has a due time in the key's window, later than the wall time `since_ms`.
+bool stored_joins_is_due_in_window(const struct job *upstream, const struct join_key *key, int64_t since_ms);
+// Returns true if the edited `job` follows an upstream job that has yet to end for the key, or is due again.
 bool stored_joins_is_continued(const struct trigger_sources *sources, const struct join *join,
-                               const struct join_key *key, const struct definition *next);
+                               const struct join_key *key, const struct job *job);
 void stored_joins_save(struct trigger_sources *sources, const struct join *join, struct join_key *key);
 void stored_joins_remove(struct trigger_sources *sources, struct join *join, size_t at); // also from the disk
 void stored_joins_end(struct trigger_sources *sources, struct join *join); // removes all keys, and frees it

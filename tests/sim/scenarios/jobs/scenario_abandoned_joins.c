@@ -159,6 +159,56 @@ static void edited_join_misses_no_key_that_it_still_waits_for(void **state)
     }
 }
 
+static const struct definition_trigger AFTER_B = {.kind = DEFINITION_AFTER, .jobs = BOTH + 1, .job_count = 1};
+
+// Three chains queue for `b`, which has ended two of them when the join drops `a`.
+static void edited_join_misses_no_chain_behind_another(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(22, 2, "2026-09-22 02:29:00");
+    define(sim, daily("a", "2026-09-22 02:30:00"));
+    define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"for=120000"}});
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+    scenario_until(sim, "2026-09-22 02:30:20");
+    for (size_t i = 0; i < 2; i++, sim_run(sim, SECONDS(10)))
+        scenario_run_now(sim->nodes[0], "a");
+    scenario_until(sim, "2026-09-22 02:34:30");
+    define(sim, (struct sim_job){.name = "join", .waits = &AFTER_B});
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "join"), 3);
+    assert_int_equal(row_count(sim, LEDGER_MISSED), 0);
+    scenario_end(sim);
+}
+
+// `b` has failed in the window, on the join's node or on one that shares no replica with it.
+static void edited_join_misses_a_window_unless_the_failed_job_is_due_again(void **state)
+{
+    (void)state;
+    for (size_t variant = 0; variant < 8; variant++) {
+        const bool is_due_again = variant & 1, is_remote = variant & 2, is_later = variant & 4;
+        struct sim *sim = scenario_begin(21, is_remote ? 6 : 1, "2026-09-22 02:29:00");
+        struct sim_job b = daily("b", "2026-09-22 02:30:00"),
+                       join = {.name = "join", .waits = &BY_DAY, .node = is_remote ? "n6" : "n1"};
+        b.every_ms = is_due_again ? HOURS(2) : b.every_ms;
+        b.node = "n1";
+        b.work[0] = "exit=1";
+        define(sim, daily("a", "2026-09-22 02:30:00"));
+        define(sim, b);
+        define(sim, join);
+        scenario_until(sim, is_later ? "2026-09-22 04:00:00" : "2026-09-22 02:33:00");
+        if (is_later)
+            restart(sim->nodes[sim->node_count - 1]);
+        b.work[0] = NULL;
+        define(sim, b);
+        join.waits = &AFTER_B;
+        define(sim, join);
+        scenario_until(sim, "2026-09-22 04:35:00");
+        assert_int_equal(scenario_starts(sim, "join"), is_due_again);
+        assert_int_equal(row_count(sim, LEDGER_MISSED), !is_due_again);
+        scenario_end(sim);
+    }
+}
+
 static bool is_unhealthy(struct sim *sim)
 {
     bool is_in_status = false;
@@ -224,6 +274,8 @@ int main(void)
         cmocka_unit_test(ended_join_records_the_key_that_its_owner_holds),
         cmocka_unit_test(ended_join_records_nothing_for_earlier_windows),
         cmocka_unit_test(edited_join_misses_no_key_that_it_still_waits_for),
+        cmocka_unit_test(edited_join_misses_no_chain_behind_another),
+        cmocka_unit_test(edited_join_misses_a_window_unless_the_failed_job_is_due_again),
         cmocka_unit_test(manual_chains_beyond_the_limit_are_recorded_as_skipped),
         cmocka_unit_test(window_is_overdue_if_the_missing_job_was_due_in_it),
     };
