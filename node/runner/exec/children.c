@@ -332,6 +332,7 @@ static bool read_report(struct children_entry *entry)
     entry->table->starting_count -= children_is_starting(entry);
     entry->report = (struct supervisor_report){0};
     supervisor_wire_report(&wire, &entry->report);
+    entry->report.sync = reader_u8(&wire.reader);
     entry->masked_values = reader_u8(&wire.reader) ? &wire.reader.rest : NULL;
     notify(entry);
     entry->masked_values = NULL;

@@ -35,6 +35,12 @@ bool processes_is_checking(const struct processes_run *run)
     return run->has_check && reason_find(run->child->report.diagnosis.reason.packed, REASON_CHECK_UNFINISHED);
 }
 
+bool processes_is_syncing(const struct processes_run *run)
+{
+    return run->state == PROCESSES_RUNNING && run->keeps_background &&
+           run->child->report.sync == SUPERVISOR_SYNC_WAITING;
+}
+
 bool processes_is_checked(const struct processes_run *run)
 {
     if (run->kind != PROCESSES_SERVICE || run->state != PROCESSES_RUNNING)
@@ -220,17 +226,15 @@ bool processes_update(struct processes *processes, struct processes_run *run, ui
     // Only a restart gives a service whose output is incomplete a log again.
     if (run->kind == PROCESSES_SERVICE && (report->is_output_incomplete || has_failed_check(run)))
         processes_signal(processes, run, FRAME_TERM, PROCESSES_NOT_STOPPED, now_ms);
-    if (keeps_leftovers(run) && run->kind != PROCESSES_SERVICE &&
-        strcmp(report->leftover, SUPERVISOR_UNFINISHED_SYNC) == 0)
-        run->deadline_ms =
-            MAX_OF(run->deadline_ms, now_ms + 2 * SUPERVISOR_SYNC_MS); // its time limit is kept
     if (report->phase != SUPERVISOR_EXITED)
         return report->phase > SUPERVISOR_EXITED;
     if (!keeps_leftovers(run)) {
         processes_signal(processes, run, FRAME_TERM, PROCESSES_NOT_STOPPED, now_ms);
         return false;
     }
-    if (run->kind == PROCESSES_SERVICE)
+    if (processes_is_syncing(run)) // it has met its time limit
+        run->deadline_ms = MAX_OF(run->deadline_ms, now_ms + 2 * SUPERVISOR_SYNC_MS);
+    if (run->kind == PROCESSES_SERVICE || processes_is_syncing(run))
         return false;
     processes_thaw(processes, run, now_ms);
     run_limits_release(&run->limits, &processes->shared);
@@ -370,10 +374,10 @@ static void explain_restrictions(struct processes_run *run, bool has_survivor)
     if (program[0])
         frame_add_reason(&run->frame, reason_make(REASON_SET_ID_IGNORED, program).packed);
     const bool has_killed = run->state != PROCESSES_RUNNING || (run->has_check && !run->keeps_background);
-    if (strcmp(leftover, SUPERVISOR_UNFINISHED_SYNC) == 0)
+    if (report.sync != SUPERVISOR_SYNC_NONE) // still WAITING if the supervisor has died
         frame_add_reason(&run->frame, REASON_CONST(NOT_SYNCED));
-    else if (has_killed && leftover[0] && !has_survivor &&
-             !(run->kind == PROCESSES_SERVICE && has_failed_check(run)))
+    if (has_killed && leftover[0] && !has_survivor &&
+        !(run->kind == PROCESSES_SERVICE && has_failed_check(run)))
         frame_add_reason(&run->frame, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
 }
 

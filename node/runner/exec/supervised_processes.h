@@ -149,6 +149,8 @@ bool processes_has_result(const struct processes_run *run);
 // Returns true if the command has ended, and its files are still to be checked or collected.
 bool processes_is_finishing(const struct processes_run *run);
 bool processes_is_checking(const struct processes_run *run); // its check has begun, and has no result
+// Returns true if a run with `background: keep` would have ended, but waits for the sync of the file systems.
+bool processes_is_syncing(const struct processes_run *run);
 // Returns true for a running service that has passed its check, or needs none.
 bool processes_is_checked(const struct processes_run *run);
 // Closes the run's pipes if it produced no output and no writer remains. Returns true if they were closed.

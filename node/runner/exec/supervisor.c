@@ -288,9 +288,10 @@ static void end_forwarder(struct supervision *self, bool has_failed)
     close_sinks(self);
 }
 
-static void end_sync(struct supervision *self)
+static void end_sync(struct supervision *self, enum supervisor_sync outcome)
 {
     self->syncer = 0;
+    self->report.sync = outcome;
     self->report_at_ms = 0;
 }
 
@@ -305,7 +306,7 @@ static void reap(struct supervision *self)
         if (pid == self->forwarder)
             end_forwarder(self, status != 0);
         else if (pid == self->syncer)
-            end_sync(self);
+            end_sync(self, SUPERVISOR_SYNC_NONE);
         else if (pid == self->check.helper)
             close_check(self, status);
         else
@@ -324,8 +325,7 @@ static void advance_sync(struct supervision *self, uint64_t now_ms)
 {
     if (self->syncer && now_ms >= self->sync_until_ms) {
         kill(self->syncer, SIGKILL);
-        end_sync(self);
-        strcpy(self->report.leftover, SUPERVISOR_UNFINISHED_SYNC);
+        end_sync(self, SUPERVISOR_SYNC_GIVEN_UP);
     }
     if (!self->owes_sync || self->report.phase != SUPERVISOR_EXITED ||
         !(has_set_ended(self) || (self->keeps_background && !self->check.helper)))
@@ -342,6 +342,7 @@ static void advance_sync(struct supervision *self, uint64_t now_ms)
         _exit(0);
     self->syncer = MAX_OF(pid, 0);
     self->sync_until_ms = now_ms + SUPERVISOR_SYNC_MS;
+    self->report.sync = self->syncer ? SUPERVISOR_SYNC_WAITING : SUPERVISOR_SYNC_NONE;
     self->report.is_idle &= !self->syncer;
 }
 
@@ -399,14 +400,12 @@ static void send_report(struct supervision *self)
     struct supervisor_report report = self->report;
     struct masker *masker = report.phase >= SUPERVISOR_EXITED ? self->masker : NULL;
     supervisor_mask_names(&report, masker);
-    if (report.phase == SUPERVISOR_EXITED &&
-        ((self->check.helper && !self->check_plan.is_beside) || (self->syncer && self->keeps_background)))
+    if (report.phase == SUPERVISOR_EXITED && self->check.helper && !self->check_plan.is_beside)
         report.phase = SUPERVISOR_RUNNING;
-    if (self->syncer && self->keeps_background)
-        strcpy(report.leftover, SUPERVISOR_UNFINISHED_SYNC);
     if (report.phase == SUPERVISOR_EXITED) // with `background: keep`, the run ends here
         copy_output_file(self);
     supervisor_wire_report(&wire, &report);
+    buffer_add_u8(&message, (uint8_t)report.sync);
     if (masker) {
         uint8_t memory[SUPERVISOR_VALUES_SIZE];
         if (report.phase >= SUPERVISOR_EMPTY) // no process writes any more

@@ -6,8 +6,10 @@
 // end. The request of a START is exempt, because a runner starts commands only through supervisors of its own
 // program.
 //
+// A report is followed by one byte for `sync`. Supervisors of 1.1 send none, which reads as 0.
+//
 // Masking takes up to 100 ms with the largest secrets, which the runner's loop cannot spare. So from EXITED
-// on, the supervisor of a run with secrets masks the names in its report, and appends the byte 1 and the
+// on, the supervisor of a run with secrets masks the names in its report, and then appends the byte 1 and the
 // result of supervisor_read_values. Those of 1.1 do neither.
 //
 // The state of a check is in `diagnosis.reason`: it includes CHECK_UNFINISHED from the first try, and then
@@ -48,8 +50,12 @@ enum supervisor_phase {
 enum {
     SUPERVISOR_SYNC_MS = 5 * 60 * 1000
 }; // the wait for sync(2), which a dead file server can block for good
-// As `leftover`: the wait for `syncs_writes` was given up, or goes on if the phase is RUNNING
-#define SUPERVISOR_UNFINISHED_SYNC "katydid-sync"
+
+enum supervisor_sync {       // the wait for `syncs_writes`
+    SUPERVISOR_SYNC_NONE,    // not begun, or finished
+    SUPERVISOR_SYNC_WAITING, // only while EXITED
+    SUPERVISOR_SYNC_GIVEN_UP,
+};
 
 struct supervisor_report {
     enum supervisor_phase phase;
@@ -60,6 +66,7 @@ struct supervisor_report {
     bool is_idle;                         // the supervisor has no child left, and accepts another START
     char leftover[PROCESS_SET_NAME_SIZE]; // from EXITED on, a process that outlived the main one
     struct spawn_diagnosis diagnosis;
+    enum supervisor_sync sync; // not in supervisor_wire_report(), which lies amid the upgrade state
 };
 
 // Reads or writes a string that is shorter than `capacity`. When reading, `member` must be zeroed.

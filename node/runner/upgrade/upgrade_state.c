@@ -183,6 +183,8 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     if (wire->out || wire->reader.rest.size)
         wire_bool(wire, &run->files.lacks_upstream_files);
     children_wire_grant(wire, &run->authority);
+    if (wire->out || wire->reader.rest.size)
+        WIRE_NUMBER(wire, child->report.sync, 1);
     return true;
 }
 

@@ -77,6 +77,13 @@ class Ensure(fleet_case.FleetCase):
         self.nas.add("app", "--ensure", "--node", "slow", "--background", "keep", "--time-limit", "10s", "--", "true")
         self.assertEqual(fleet.wait_until(lambda: self.nas.ended("app"), 400, "the run has ended")[0]["outcome"], "ok")
 
+    def test_no_process_name_stands_for_a_sync(self):
+        program = self.fleet.path("katydid-sync")
+        pathlib.Path(program).symlink_to(needs.find_program("sleep"))
+        self.nas.add("app", "--ensure", "--shell", f"{program} 600 & until grep -q sync /proc/$!/comm; do :; done")
+        run, = fleet.wait_until(lambda: self.nas.ended("app", "ok"), 400, "the run has ended")
+        self.assertEqual(run["reason_code"], "leftover_killed")
+
     def test_cancel_says_that_a_rollout_goes_on(self):
         self.add("ran", "--rolling", "1")
         self.fleet.join("device", self.nas, "--worker", "--label", "role=device").run("drain")
