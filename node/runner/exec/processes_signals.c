@@ -80,7 +80,7 @@ static void kill_now(struct processes *processes, struct processes_run *run, enu
 void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
                       enum processes_cause cause, uint64_t now_ms)
 {
-    if (run->state == PROCESSES_ENDED)
+    if (run->state == PROCESSES_ENDED || (processes_is_syncing(run) && signal != FRAME_KILL))
         return;
     processes->next_check_ms = now_ms;
     switch (signal) {

@@ -60,7 +60,7 @@ struct spawn_check {
     // Counted from the first try: a success passes only from `trial_ms` on, and tries go on until `watch_ms`
     uint64_t trial_ms, watch_ms;
     bool is_beside; // it runs beside the command; otherwise after it, and the other members apply
-    struct number_list after_codes; // the exit codes with which the command may have succeeded
+    struct number_list after_codes; // the exit codes that may be a success; also for a sync
     uint64_t grace_ms;              // for the processes that the command leaves, unless they are kept
 };
 
@@ -90,7 +90,7 @@ struct spawn_request {
     enum definition_kill_mode kill_mode;        // likewise
     enum definition_kill_signal kill_signal;    // likewise
     bool has_output_file;                       // likewise: the command gets $KATYDID_OUTPUT
-    bool syncs_writes;                          // likewise: all file systems are synced before the run ends
+    bool syncs_writes;                          // likewise: after a success, all file systems are synced
     struct spawn_check check;                   // likewise
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)

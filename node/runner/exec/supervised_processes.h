@@ -160,7 +160,7 @@ bool processes_close_silent(struct processes_run *run);
 void processes_consume(struct processes_run *run, const uint64_t until[2]);
 
 // Sends a signal to a run. TERM and KILL record `cause`, unless the run is already being stopped for another
-// cause.
+// cause. A run that processes_is_syncing() takes only KILL.
 void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
                       enum processes_cause cause, uint64_t now_ms);
 // Resumes all runs that are frozen (suspended). The runner calls this when the network process, which asked

@@ -76,10 +76,10 @@ static void begin_check(struct supervision *self)
 
 static void open_check(struct supervision *self, const struct spawn_request *request, int log)
 {
-    if (!request->check.line)
-        return;
     self->check_plan = request->check;
     self->check_plan.line = NULL;
+    if (!request->check.line)
+        return;
     if (!side_command_open(&self->check, request, "check", request->check.line, log))
         end_check(self, reason_make(REASON_START_ERROR, strerror(errno)));
     else if (request->check.is_beside)
@@ -115,16 +115,23 @@ static bool clear_leftovers(struct supervision *self, uint64_t now_ms)
     return is_late;
 }
 
-static bool is_check_wanted(struct supervision *self)
+static bool may_have_succeeded(const struct supervision *self)
 {
     const int status = self->report.status;
+    return WIFEXITED(status) &&
+           number_list_has(&self->check_plan.after_codes, (unsigned)WEXITSTATUS(status)) &&
+           reason_code(self->report.diagnosis.reason.packed) != REASON_CHECK_FAILED;
+}
+
+static bool is_check_wanted(struct supervision *self)
+{
     if (self->fate != SET_HELD)
         return false;
     if (self->report.phase == SUPERVISOR_RUNNING)
         return true;
     if (self->check_plan.is_beside) // the service may have daemonized
         return !process_set_is_empty(&self->set, self->report.leftover);
-    return WIFEXITED(status) && number_list_has(&self->check_plan.after_codes, (unsigned)WEXITSTATUS(status));
+    return may_have_succeeded(self);
 }
 
 static bool is_check_next(const struct supervision *self)
@@ -331,7 +338,7 @@ static void advance_sync(struct supervision *self, uint64_t now_ms)
         !(has_set_ended(self) || (self->keeps_background && !self->check.helper)))
         return;
     self->owes_sync = false;
-    if (!WIFEXITED(self->report.status)) // it cannot be a success
+    if (!may_have_succeeded(self))
         return;
     const pid_t pid = fork();
     if (pid == 0)
@@ -423,6 +430,9 @@ static void read_command(struct supervision *self)
 {
     int files[SUPERVISOR_FILE_COUNT];
     const int command = supervisor_receive(self->socket, files);
+    if (self->report.phase == SUPERVISOR_RUNNING ||
+        self->check.helper) // a run that is stopped cannot succeed
+        self->owes_sync = false;
     if (command == SUPERVISOR_TERM)
         self->fate = SET_STOPPING;
     if (command == SUPERVISOR_RELEASE)

@@ -92,7 +92,8 @@ static void stop(struct runner *runner, struct processes_run *run, const struct 
 {
     if (run->state == PROCESSES_RUNNING || run->is_final)
         reason_copy(run->frame.reason, sizeof run->frame.reason, reason->packed);
-    processes_signal(&runner->processes, run, FRAME_TERM, PROCESSES_CANCELLED, now_ms);
+    processes_signal(&runner->processes, run, processes_is_syncing(run) ? FRAME_KILL : FRAME_TERM,
+                     PROCESSES_CANCELLED, now_ms);
     run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + GRACE_MS_MAX);
 }
 

@@ -14,7 +14,7 @@ uint64_t runner_stop_runs(struct runner *runner, enum frame_signal signal)
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
         processes_signal(&runner->processes, run, signal, PROCESSES_SHUTDOWN, now_ms);
-        if (run->state != PROCESSES_STOPPING)
+        if (run->state != PROCESSES_STOPPING && !processes_is_syncing(run))
             continue;
         uint64_t grace_ms = RUNNER_GRACE_MS_MAX;
         if (share_key_is_restricted(&runner->verified.authority, &run->authority.definer)) {
@@ -22,8 +22,10 @@ uint64_t runner_stop_runs(struct runner *runner, enum frame_signal signal)
                 MIN_OF(run->final_limit_ms, (uint64_t)RUNNER_RESTRICTED_STOP_MS_MAX * 2 / 3);
             grace_ms = RUNNER_RESTRICTED_STOP_MS_MAX - run->final_limit_ms;
         }
-        run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + grace_ms);
-        last_ms = MAX_OF(last_ms, run->deadline_ms + run->final_limit_ms);
+        const uint64_t until_ms = MIN_OF(run->deadline_ms, now_ms + grace_ms);
+        if (run->state == PROCESSES_STOPPING) // otherwise the deadline is the time limit
+            run->deadline_ms = until_ms;
+        last_ms = MAX_OF(last_ms, until_ms + run->final_limit_ms);
     }
     return last_ms - now_ms;
 }

@@ -140,7 +140,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
-    if (run->has_check)
+    if (run->has_check || request.syncs_writes)
         request.check = plan_check(definition, run);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
     run->child = children_prepare(&runner->children, &run->id, &request, pipes,

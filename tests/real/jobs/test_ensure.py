@@ -1,11 +1,15 @@
 # test_ensure.py - `--ensure` runs each version once on every matching node. sim.ensure covers power cuts and long times.
 import pathlib
+import re
+import signal
 import subprocess
+import time
 
 import fleet
 import fleet_case
 import loop_disk
 import needs
+import processes
 import released
 import suite
 
@@ -66,17 +70,6 @@ class Ensure(fleet_case.FleetCase):
         self.assertIn(f"`katydid logs {run}`", self.nas.run("status", status=fleet.FAILED).stdout)
         self.nas.run("retry", "app", "--on", "nas")
 
-    @suite.slow
-    @needs.program("strace")
-    def test_a_slow_sync_does_not_count_for_the_time_limit(self):
-        slow = self.fleet.join("slow", self.nas)
-        slow.stop()
-        tracer = ["strace", "-D", "-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=sync", "-e", "inject=sync:delay_enter=12s"]
-        slow.command = lambda *words: (tracer if words[0] == "agent" else []) + fleet.Node.command(slow, *words)
-        slow.start()
-        self.nas.add("app", "--ensure", "--node", "slow", "--background", "keep", "--time-limit", "10s", "--", "true")
-        self.assertEqual(fleet.wait_until(lambda: self.nas.ended("app"), 400, "the run has ended")[0]["outcome"], "ok")
-
     def test_no_process_name_stands_for_a_sync(self):
         program = self.fleet.path("katydid-sync")
         pathlib.Path(program).symlink_to(needs.find_program("sleep"))
@@ -116,6 +109,81 @@ class Ensure(fleet_case.FleetCase):
     def test_conflicts_are_refused(self):
         for options in ("--spread", "one"), ("--shards", "2"), ("--boot",), ("--every", "1h"), ("--at-most-once",):
             self.assertIn("ensure", self.nas.run("add", "app", "--ensure", "--user", "root", *options, "--", "true", status=2).stderr)
+
+
+@needs.program("strace")
+class HeldSync(fleet_case.FleetCase):
+    """The helper that syncs is stopped at that call, until the test sends it SIGCONT."""
+
+    def setUp(self):
+        node = self.node = self.fleet.node("one")
+        node.init()
+        tracer = ["strace", "-D", "-f", "-o", self.fleet.path("trace"), "-e", "trace=sync", "-e", "inject=sync:error=EIO:signal=STOP"]
+        node.command = lambda *words: (tracer if words[0] == "agent" else []) + fleet.Node.command(node, *words)
+        node.start()
+
+    def hold(self, *options):
+        """Starts a run that leaves a daemon, and returns once its sync is held."""
+        def find_helper():
+            found = re.search(r"(\d+) +--- stopped by SIGSTOP", pathlib.Path(self.fleet.path("trace")).read_text())
+            return found and int(found[1])
+        pids = pathlib.Path(self.fleet.path("pids"))
+        self.node.add("app", "--ensure", "--background", "keep", *options, "--shell", f"sleep 600 & echo $! >>{pids}; echo begun")
+        self.helper = fleet.wait_until(find_helper, 60, "the sync has begun")
+        self.daemon = int(pids.read_text())
+        self.node.status()  # the runner has had a turn
+
+    def outcomes(self, job="app"):
+        return [row["outcome"] for row in fleet.wait_until(lambda: self.node.ended(job), 30, f"{job} has ended")]
+
+    def assert_kept(self):
+        processes.send(self.helper, signal.SIGCONT)
+        self.assertEqual(self.outcomes(), ["ok"])
+        self.assertTrue(processes.is_running(self.daemon))
+
+    def test_a_failure_does_not_wait(self):
+        self.node.add("code", "--ensure", "--", "false")
+        self.node.add("listed", "--ensure", "--success-codes", "3", "--", "true")
+        self.node.add("check", "--ensure", "--check", "false", "--check-within", "1s", "--", "true")
+        self.node.add("late", "--ensure", "--time-limit", "1s", "--shell", "trap 'exit 0' TERM; sleep 600 & wait")
+        self.assertEqual([self.outcomes(job)[0] for job in ("code", "listed", "check", "late")], 3 * ["failed"] + ["timeout"])
+
+    def test_a_pattern_may_make_any_exit_a_success(self):
+        self.node.add("app", "--ensure", "--success-pattern", "done", "--shell", "echo done; exit 1")
+        fleet.wait_until(lambda: "sync(" in pathlib.Path(self.fleet.path("trace")).read_text(), 60, "the sync has begun")
+
+    def test_cancel_keeps_the_daemon(self):
+        self.hold()
+        self.node.run("restart")
+        self.node.run("cancel", "app")
+        self.assert_kept()
+
+    def test_cancel_hides_no_failure(self):
+        self.hold("--failure-pattern", "begun")
+        self.node.run("cancel", "app")
+        processes.send(self.helper, signal.SIGCONT)
+        self.assertEqual(self.outcomes(), ["cancelled"])
+
+    def test_a_revocation_kills_the_daemon(self):
+        self.hold("--operator", self.node.operator("ann"))
+        self.node.run("key", "revoke", "ann")
+        fleet.wait_until(lambda: not processes.is_running(self.daemon), 60, "the daemon is killed")
+
+    def test_a_stop_keeps_the_daemon(self):
+        self.hold()
+        processes.send(self.node.runner, signal.SIGTERM)
+        fleet.wait_until(lambda: "being terminated" in self.node.log_text(), 30, "the agent stops")
+        processes.send(self.helper, signal.SIGCONT)
+        self.node.agent.wait(30 * fleet.PATIENCE)
+        del self.node.command
+        self.node.start()
+        self.assert_kept()
+
+    @suite.slow
+    def test_it_does_not_count_for_the_time_limit(self):
+        self.hold("--time-limit", "5s")
+        time.sleep(6)
+        self.assert_kept()
 
 
 @needs.mounts

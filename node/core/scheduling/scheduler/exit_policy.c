@@ -132,10 +132,12 @@ static void check_output(struct run *run)
 void exit_policy_apply(struct run *run)
 {
     const struct frame *ended = &run->ended;
-    if (ended->kind != FRAME_ENDED || !run->started_ms || ended->result.status < LEDGER_CANCELLED ||
-        run->is_cancelled)
+    if (ended->kind != FRAME_ENDED || !run->started_ms ||
+        ended->result.status < (run->is_cancelled ? LEDGER_OK : LEDGER_CANCELLED))
         return;
-    if (run->stop_reason)
+    if (run->is_cancelled) // too late to stop the command
+        check_output(run);
+    else if (run->stop_reason)
         set_result(run, LEDGER_CANCELLED, run->stop_reason);
     else if (run->limit_ms && ended->result.ended_ms >= run->limit_ms)
         set_result(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
