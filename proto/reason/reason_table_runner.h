@@ -416,7 +416,8 @@
     ROW(LEFTOVER_KILLED, OTHER, \
         "killed {process}, which the command left running; --background keep lets it continue") \
     ROW(NOT_SYNCED, OTHER, \
-        "a file system did not finish writing within 5 minutes, so a power cut may undo this run") \
+        "a file system did not finish writing within 5 minutes, so a power cut may undo the run" \
+        "|; check the disks and mounts of its node. This is reported for a day, or until the job is edited") \
     ROW(PROCESS_SURVIVED, OTHER, \
         "{process} survived SIGKILL and may still be running|; check the node for a hung file system or device") \
     ROW(KILL_NOT_PERMITTED, OTHER, \

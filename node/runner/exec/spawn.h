@@ -90,7 +90,7 @@ struct spawn_request {
     enum definition_kill_mode kill_mode;        // likewise
     enum definition_kill_signal kill_signal;    // likewise
     bool has_output_file;                       // likewise: the command gets $KATYDID_OUTPUT
-    bool syncs_writes;                          // likewise: after a success, all file systems are synced
+    uint32_t sync_limit_ms;                     // likewise: the wait for sync(2) after a success, or 0
     struct spawn_check check;                   // likewise
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)

@@ -53,7 +53,7 @@ struct supervision { // of one command
     struct spawn_check check_plan; // without its line
     bool keeps_background;
     uint64_t exited_ms;     // monotonic; when a command ended whose check is to follow, or 0
-    bool owes_sync;         // the writes of the command must be on disk before its run ends
+    uint32_t sync_limit_ms; // 0 unless a sync is still to begin
     pid_t syncer;           // the helper that sees to that, or 0
     uint64_t sync_until_ms; // monotonic
 };
@@ -273,7 +273,7 @@ static void start(struct supervision *self, const int files[SUPERVISOR_FILE_COUN
     if (request) {
         self->stop = (struct stop_signal){.mode = request->kill_mode, .signal = request->kill_signal};
         self->keeps_background = request->forwarding.keeps_background;
-        self->owes_sync = request->syncs_writes && report->pid;
+        self->sync_limit_ms = report->pid ? request->sync_limit_ms : 0;
     }
     if (request && report->pid && self->values)
         self->masker = opened_secrets_new_masker(&request->secrets);
@@ -334,10 +334,11 @@ static void advance_sync(struct supervision *self, uint64_t now_ms)
         kill(self->syncer, SIGKILL);
         end_sync(self, SUPERVISOR_SYNC_GIVEN_UP);
     }
-    if (!self->owes_sync || self->report.phase != SUPERVISOR_EXITED ||
+    if (!self->sync_limit_ms || self->report.phase != SUPERVISOR_EXITED ||
         !(has_set_ended(self) || (self->keeps_background && !self->check.helper)))
         return;
-    self->owes_sync = false;
+    self->sync_until_ms = now_ms + self->sync_limit_ms;
+    self->sync_limit_ms = 0;
     if (!may_have_succeeded(self))
         return;
     const pid_t pid = fork();
@@ -348,7 +349,6 @@ static void advance_sync(struct supervision *self, uint64_t now_ms)
     if (pid == 0)
         _exit(0);
     self->syncer = MAX_OF(pid, 0);
-    self->sync_until_ms = now_ms + SUPERVISOR_SYNC_MS;
     self->report.sync = self->syncer ? SUPERVISOR_SYNC_WAITING : SUPERVISOR_SYNC_NONE;
     self->report.is_idle &= !self->syncer;
 }
@@ -432,7 +432,7 @@ static void read_command(struct supervision *self)
     const int command = supervisor_receive(self->socket, files);
     if (self->report.phase == SUPERVISOR_RUNNING ||
         self->check.helper) // a run that is stopped cannot succeed
-        self->owes_sync = false;
+        self->sync_limit_ms = 0;
     if (command == SUPERVISOR_TERM)
         self->fate = SET_STOPPING;
     if (command == SUPERVISOR_RELEASE)

@@ -51,7 +51,7 @@ enum {
     SUPERVISOR_SYNC_MS = 5 * 60 * 1000
 }; // the wait for sync(2), which a dead file server can block for good
 
-enum supervisor_sync {       // the wait for `syncs_writes`
+enum supervisor_sync {       // see `sync_limit_ms` in spawn.h
     SUPERVISOR_SYNC_NONE,    // not begun, or finished
     SUPERVISOR_SYNC_WAITING, // only while EXITED
     SUPERVISOR_SYNC_GIVEN_UP,

@@ -89,6 +89,15 @@ static struct spawn_check plan_check(const struct definition *definition, const 
     return plan;
 }
 
+static uint32_t sync_limit_ms(void)
+{
+#ifdef KATYDID_TESTING
+    if (getenv("KATYDID_SHORT_SYNC"))
+        return 1000;
+#endif
+    return SUPERVISOR_SYNC_MS;
+}
+
 static void queue_spawn(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
                         struct processes_run *run)
 {
@@ -135,12 +144,13 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         .kill_mode = definition->kill_mode,
         .kill_signal = definition->kill_signal,
         .has_output_file = !reads_sealed(check),
-        .syncs_writes = definition_is_ensured(definition), // its success is never repeated
+        .sync_limit_ms =
+            definition_is_ensured(definition) ? sync_limit_ms() : 0, // its success is never repeated
         .gets_own_program = is_channel || is_built_in,
         .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
-    if (run->has_check || request.syncs_writes)
+    if (run->has_check || request.sync_limit_ms)
         request.check = plan_check(definition, run);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
     run->child = children_prepare(&runner->children, &run->id, &request, pipes,

@@ -116,8 +116,12 @@ class HeldSync(fleet_case.FleetCase):
     """The helper that syncs is stopped at that call, until the test sends it SIGCONT."""
 
     def setUp(self):
-        node = self.node = self.fleet.node("one")
-        node.init()
+        self.node = self.fleet.node("one")
+        self.node.init()
+        self.start_traced()
+
+    def start_traced(self):
+        node = self.node
         tracer = ["strace", "-D", "-f", "-o", self.fleet.path("trace"), "-e", "trace=sync", "-e", "inject=sync:error=EIO:signal=STOP"]
         node.command = lambda *words: (tracer if words[0] == "agent" else []) + fleet.Node.command(node, *words)
         node.start()
@@ -178,6 +182,19 @@ class HeldSync(fleet_case.FleetCase):
         del self.node.command
         self.node.start()
         self.assert_kept()
+
+    @needs.hooks
+    def test_its_limit_reaches_status(self):
+        peer = self.node
+        self.node = self.fleet.join("device", peer, "--worker")
+        self.node.stop()
+        self.node.environment["KATYDID_SHORT_SYNC"] = "1"
+        self.start_traced()
+        peer.add("app", "--ensure", "--workers", "--node", "device", "--background", "keep", "--shell", "sleep 600 &")
+        run, = fleet.wait_until(lambda: peer.ended("app", "ok"), 60, "the sync is given up")
+        self.assertEqual(run["reason_code"], "not_synced")
+        for node in self.node, peer:
+            fleet.wait_until(lambda: "power cut" in node.run("status", status=None).stdout, 30, f"{node.name} reports it")
 
     @suite.slow
     def test_it_does_not_count_for_the_time_limit(self):

@@ -54,6 +54,15 @@ int64_t incident_find_problem(const struct self *self, const struct job *job, st
     return at_ms;
 }
 
+void incident_on_ended(struct jobs *jobs, struct job *job, const struct attempts_key *key,
+                       const struct frame *frame)
+{
+    if (!job || !job->row || !reason_find(frame->reason, REASON_NOT_SYNCED))
+        return;
+    event_log_announce(jobs->self, EFFECT_WARNING, job, key, REASON_CONST(NOT_SYNCED));
+    incident_report(jobs, job, REASON_NOT_SYNCED);
+}
+
 void incident_on_failed_finally(struct jobs *jobs, const struct frame *frame)
 {
     char name[NAME_JOB_SIZE], run[2 * RUN_ID_SIZE + 1];

@@ -456,6 +456,7 @@ static void handle_ended(struct schedule *schedule, struct run *run, const struc
     run->output_ended |= attempt_is_starting(&run->progress);
     runs_record_end(run, frame);
     lists_store(schedule, job_of(schedule, run), &run->ended);
+    incident_on_ended(schedule->jobs, job_of(schedule, run), &run->key, frame);
     finish_if_over(schedule, run);
 }
 
