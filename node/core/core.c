@@ -425,6 +425,24 @@ static void handle_stream(struct core *core, const struct event *event)
     }
 }
 
+// Logs at most once a minute that a member of the agent's group has lost a connection.
+static void note_dropped_guest(struct self *self, uint32_t user)
+{
+    if (!user || (self->dropped_guest_ms && self->now_ms < self->dropped_guest_ms + 60000))
+        return;
+    self->dropped_guest = user;
+    self->dropped_guest_ms = self->now_ms;
+    event_log_announce(self, EFFECT_WARNING, NULL, NULL,
+                       reason_make(REASON_FINDING_GUEST_DROPPED, user).packed);
+}
+
+static void handle_closed(struct core *core, const struct event *event)
+{
+    note_dropped_guest(&core->self, event->is.control.dropped_guest);
+    answer_drop_client(&core->answers, event->is.control.client);
+    content_clients_on_closed(&core->ledger.contents, event->is.control.client);
+}
+
 static void handle_event(struct core *core, const struct event *event)
 {
     switch (event->kind) {
@@ -465,8 +483,7 @@ static void handle_event(struct core *core, const struct event *event)
         api_drained(&core->api, event->is.control.client);
         return;
     case EVENT_CONTROL_CLOSED:
-        answer_drop_client(&core->answers, event->is.control.client);
-        content_clients_on_closed(&core->ledger.contents, event->is.control.client);
+        handle_closed(core, event);
         return;
     case EVENT_DATAGRAM:
         if (core->self.is_loaded)

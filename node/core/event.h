@@ -201,6 +201,8 @@ struct event {
         struct {
             uint64_t client;
             struct control_request request;
+            uint32_t
+                dropped_guest; // for EVENT_CONTROL_CLOSED: the user id, if it had too many unread replies
         } control;
         const struct webhook_report *webhook; // see causes/webhooks.h
         struct {

@@ -35,6 +35,7 @@ struct control_client {
     bool is_guest, is_watching;
     bool is_command;       // a job's command has the grants
     uid_t user;            // of a guest on the socket
+    bool is_over_share;    // the guest is being dropped because of GUEST_QUEUE_SIZE_MAX
     bool is_busy;          // the core is processing a request from this client
     bool is_submitting;    // the core has not yet returned from the event of that request
     bool has_request;      // the core has received at least one request from this client
@@ -123,6 +124,7 @@ static void disconnect(struct control_client *client)
 {
     struct feed *feed = client->server->feed;
     struct event event = {.kind = EVENT_CONTROL_CLOSED, .is.control.client = client->id};
+    event.is.control.dropped_guest = client->is_over_share ? client->user : 0;
     bool has_request = client->has_request;
     drop(client);
     if (has_request)
@@ -447,7 +449,7 @@ static struct control_client *find(const struct control_server *server, uint64_t
 }
 
 // Returns true if the client may have `size` more bytes unread.
-static bool may_queue(const struct control_client *client, size_t size)
+static bool may_queue(struct control_client *client, size_t size)
 {
     size_t other_size = 0;
     size += uv_stream_get_write_queue_size((const uv_stream_t *)&client->pipe) + client->output.size;
@@ -456,7 +458,8 @@ static bool may_queue(const struct control_client *client, size_t size)
     for (const struct control_client *other = client->server->clients; other; other = other->next)
         if (other != client && other->user == client->user)
             other_size += unread_size(other);
-    if (client->is_guest && client->user && other_size > GUEST_QUEUE_SIZE_MAX)
+    client->is_over_share = client->is_guest && client->user && other_size > GUEST_QUEUE_SIZE_MAX;
+    if (client->is_over_share)
         return false;
     // What the core sends at once is a copy of its state. A limit on that would let a key that has filled the
     // state prevent its own revocation.

@@ -229,6 +229,9 @@
     ROW(FINDING_FLOOD, OTHER, \
         "node {node} signed more records about {job:job} in a minute than this node stores, so its history here " \
         "is incomplete; give the job a --rate, or run `katydid expel {node}` if the node may be compromised") \
+    ROW(FINDING_GUEST_DROPPED, OTHER, \
+        "dropped a connection of uid {uid:number}, which left over 32 MiB of replies unread; " \
+        "stop that user's katydid commands, or remove the user from the group of `agent --group`") \
     ROW(FINDING_WORKER_THROTTLED, OTHER, \
         "worker {node} sends history faster than a worker may, so it arrives late; reduce the output of its " \
         "jobs, or run `katydid expel {node}` if the device may be compromised") \

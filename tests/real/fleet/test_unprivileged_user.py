@@ -4,6 +4,7 @@ import grp
 import os
 import pathlib
 import shutil
+import struct
 import subprocess
 
 import control
@@ -47,6 +48,17 @@ class GroupAccess(fleet_case.FleetCase):
         for _ in range(64):
             self.connect_as(NOBODY - 2)
         self.colleague("jobs")
+
+    def test_group_member_with_unread_replies_is_reported(self):
+        self.one.init()
+        self.one.start("--group", grp.getgrgid(NOBODY).gr_name)
+        self.one.add("large", "--every", "30d", *(f"--env=V{n}={3000 * 'x'}" for n in range(8)), "--", "true")
+        request = control.field(1, control.JOBS) + 64 * control.field(14, b"main/large")  # for 1.5 MB
+        for _ in range(30):
+            self.connect_as(NOBODY).socket.sendall(struct.pack("<I", len(request)) + request)
+        finding, = fleet.wait_until(lambda: self.one.status()["findings"], 30, "status reports it")
+        self.assertEqual(finding["text_clauses"], [{"code": "finding_guest_dropped", "uid": NOBODY}])
+        self.assertEqual(self.one.log_text().count(f"uid {NOBODY}"), 1)
 
     def test_group_member_cannot_reserve_the_file_store(self):
         self.one.init()

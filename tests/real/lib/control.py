@@ -8,7 +8,7 @@ import socketserver
 import struct
 import threading
 
-STATUS, PUT_RECORDS, RUNS, EMIT, SIGNED, COUNTS, CONTENT = 1, 4, 7, 15, 16, 26, 29  # proto/local/control_protocol.h, enum control_request_kind
+STATUS, PUT_RECORDS, JOBS, RUNS, EMIT, SIGNED, COUNTS, CONTENT = 1, 4, 5, 7, 15, 16, 26, 29  # proto/local/control_protocol.h, enum control_request_kind
 
 
 def varint(number):

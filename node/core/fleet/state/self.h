@@ -53,6 +53,8 @@ struct self {
     size_t address_count;
     struct reason listeners;      // see EVENT_LISTENERS
     struct reason policy_problem; // see FRAME_HEARTBEAT
+    uint32_t dropped_guest;       // the last that was logged; see struct event
+    uint64_t dropped_guest_ms;    // monotonic, or 0
     enum member_confined confined;
     char confined_text[LIMIT_TEXT_SIZE_MAX];
     char version[NAME_SIZE];

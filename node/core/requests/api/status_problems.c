@@ -578,6 +578,8 @@ static void find_own(const struct api *api, struct problem_list *found)
         problem_add(found, own, api->self->policy_problem);
     if (api->self->listeners.packed[0])
         problem_add(found, own, api->self->listeners);
+    if (is_within(api, api->self->dropped_guest_ms, 3600 * 1000))
+        problem_add(found, own, reason_make(REASON_FINDING_GUEST_DROPPED, api->self->dropped_guest));
     if (api->self->confined == MEMBER_CONFINED_NO)
         problem_add(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
     if (fleet_is_settled(api->fleet) && fleet_lacks_peer(api->fleet))
