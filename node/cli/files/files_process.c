@@ -486,7 +486,8 @@ static void finish(struct client *client, const char *key_word, const char *excl
 }
 
 // Opens a folder that only root can reach, becomes its owner, and returns a path that still leads there. The
-// saved id stays root's until this process is undumpable again, so the owner can never trace it.
+// saved id stays root's until this process is undumpable again, so the owner can never trace it. Other
+// helpers cannot hide this way: they need the groups and the keyring of their user, which spawn.c sets up.
 static const char *become_owner(const char *folder)
 {
     static struct print_text path;
