@@ -116,6 +116,17 @@ class WorkerViews(fleet_case.FleetCase):
         self.assertLessEqual(markers_in([leak_search.read(__file__)]) | {"output", "peers", "pinned", "named", "excluded", "selected"},
                              markers_in(leak_search.files_below(peer.directory)))
 
+    def test_a_join_by_window_brings_no_failure_to_its_worker(self):
+        peer = self.fleet.first_node("peer")
+        spy = self.fleet.join("spy", peer, "--worker")
+        peer.add("a", "--node", "peer", "--daily", "01:00", "--shell", 'echo "v=hidden-value-x" >>$KATYDID_OUTPUT; exit 1')
+        peer.add("b", "--node", "peer", "--daily", "02:00", "--shell", 'echo "v=hidden-control-x" >>$KATYDID_OUTPUT')
+        peer.add("join", "--node", "spy", "--after", "a", "--after", "b", "--window", "00:00", "--", "true")
+        fleet.wait_until(lambda: spy.run("show", "join", status=None).returncode == 0, 60, "the worker has the job")
+        peer.run("run", "a", "--wait", status=None)
+        peer.run("run", "b", "--wait")
+        self.assertEqual(fleet.wait_until(lambda: markers_in(leak_search.files_below(spy.directory)), 60, "a result has arrived"), {"control"})
+
     def test_withdrawn_records_are_erased(self):
         peer = self.fleet.first_node("peer")
         worker, former = self.fleet.join("w", peer, "--worker", "--label", "site=a"), self.fleet.join("former", peer)

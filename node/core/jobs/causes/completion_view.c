@@ -78,7 +78,9 @@ bool completions_takes_all(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream, const char *job)
 {
     return completions_follows(downstream, job, true) &&
-           (!downstream->is_step || completions_records_unreached(sources, downstream->job));
+           (downstream->is_step
+                ? completions_records_unreached(sources, downstream->job)
+                : !definition_allows_workers(jobs_definition(sources->jobs, downstream->job)));
 }
 
 bool completions_ends_step(const struct trigger_sources *sources, const struct event_row *row)

@@ -143,7 +143,7 @@ bool completions_has_next_step(struct trigger_sources *sources, const char *job)
 // Returns false for a last step that waits only for failures. It would get a skip record after each success.
 bool completions_records_unreached(const struct trigger_sources *sources, const struct job *job);
 // Returns true if the trigger needs every outcome of `job`: to run, or to record that its step was not
-// reached, or that an edit has ended a window which `job` will not complete.
+// reached, or that an edit has ended a window which `job` will not complete. Workers get no outcome for that.
 bool completions_takes_all(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream, const char *job);
 // Returns true if some trigger needs this result or skip record in that way.
