@@ -168,6 +168,11 @@ class HeldSync(fleet_case.FleetCase):
         processes.send(self.helper, signal.SIGCONT)
         self.assertEqual(self.outcomes(), ["cancelled"])
 
+    def test_cancel_keeps_the_success_of_a_pattern(self):
+        self.hold("--success-pattern", "begun", "--success-codes", "3")
+        self.node.run("cancel", "app")
+        self.assert_kept()
+
     def test_a_revocation_kills_the_daemon(self):
         self.hold("--operator", self.node.operator("ann"))
         self.node.run("key", "revoke", "ann")

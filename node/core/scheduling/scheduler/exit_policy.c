@@ -132,14 +132,12 @@ static void check_output(struct run *run)
 void exit_policy_apply(struct run *run)
 {
     const struct frame *ended = &run->ended;
-    if (ended->kind != FRAME_ENDED || !run->started_ms ||
-        ended->result.status < (run->is_cancelled ? LEDGER_OK : LEDGER_CANCELLED))
+    if (ended->kind != FRAME_ENDED || !run->started_ms || ended->result.status < LEDGER_CANCELLED)
         return;
-    if (run->is_cancelled) // too late to stop the command
-        check_output(run);
-    else if (run->stop_reason)
+    // A cancellation may have come too late to stop the command. Its output then decides as usual.
+    if (!run->is_cancelled && run->stop_reason)
         set_result(run, LEDGER_CANCELLED, run->stop_reason);
-    else if (run->limit_ms && ended->result.ended_ms >= run->limit_ms)
+    else if (!run->is_cancelled && run->limit_ms && ended->result.ended_ms >= run->limit_ms)
         set_result(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
     else if (ended->result.status >= LEDGER_FAILED && !ended->result.signal && ended->result.exit_code >= 0)
         check_output(run);
