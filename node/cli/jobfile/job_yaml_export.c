@@ -76,13 +76,17 @@ bool job_yaml_can_print(const struct definition *definition)
 }
 
 // Job files cannot set a webhook (validate/job_webhook.h), but an operator who signs the job must see it.
-static void print_webhook(const struct definition_webhook *webhook, struct buffer *out)
+static void print_webhook(const struct definition *definition, struct buffer *out)
 {
+    const struct definition_webhook *webhook = &definition->webhook;
     if (!webhook->gateways)
         return;
     buffer_add_text(out, "    # webhook on ");
     yaml_writer_comment(out, webhook->gateways);
     buffer_add_format(out, ", port %u; set by `katydid hook`, not by this file\n", webhook->port);
+    if (definition->webhook_position && definition_webhook_trigger(definition))
+        buffer_add_format(out, "    # the webhook fires trigger %td, as before an edit\n",
+                          definition_webhook_trigger(definition) - definition->triggers + 1);
     if (!webhook->former_gateways)
         return;
     buffer_add_text(out, "    # also trusts its former gateways (name@end in Unix ms): ");
@@ -96,7 +100,7 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     buffer_add_text(out, "  ");
     yaml_writer_value(out, name);
     buffer_add_text(out, ":\n");
-    print_webhook(&definition->webhook, out);
+    print_webhook(definition, out);
     if (definition->is_upgrade)
         buffer_add_text(out, "    # an upgrade, which runs as the agent's user\n");
     if (definition->binary_input.size)

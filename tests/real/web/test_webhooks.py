@@ -141,6 +141,13 @@ class Webhooks(fleet_case.FleetCase):
         self.assertEqual([post(url, "again", f"webhook-id: {n}") for n in (1, 2)], [DUPLICATE, ACCEPTED])
         self.expect_runs("done", "again")
 
+    def test_export_names_the_trigger_that_an_edit_has_moved(self):
+        self.node.run("set", "deploy", "--event", "old")
+        self.hook("add")
+        self.assertNotIn("fires trigger", self.node.run("export").stdout)
+        self.node.run("apply", "-", stdin=self.node.run("export").stdout.replace("event: {name: main/old}", "triggers: [{event: new}, {event: old}]"))
+        self.assertIn("# the webhook fires trigger 2", self.node.run("export").stdout)
+
     def test_at_most_once_allows_one_gateway(self):
         node, both = self.node, ("--gateway", "one", "--gateway", "two")
         for name in ("two", "three"):
