@@ -56,7 +56,7 @@ const struct share_table SHARE_AUDIT = // the store sets its budget
           "check `katydid history`, then replace the key or raise `agent --store-size` on each peer");
 const struct share_table SHARE_AUDIT_QUEUE =
     TABLE(0, 0, "what this worker keeps until a peer's history of changes has space for it",
-          "bring a peer online, and see `katydid status` there");
+          "bring a peer of 1.2 or later online, and see `katydid status` there");
 
 void share_deinit(struct share_accounts *accounts)
 {

@@ -120,13 +120,14 @@ class Shares(fleet_case.FleetCase):
     def test_a_worker_brings_no_flood_of_triggers(self):
         self.start()
         peer = self.node
-        worker = self.fleet.join("box", peer, "--worker")
+        worker = self.fleet.join("box", peer)  # as a worker it would refuse the edit
         self.apply(["node: box"])
         fleet.wait_until(lambda: "lab/j0" in worker.run("jobs").stdout, 30, "the worker knows the job")
         peer.stop()
         worker.run("set", "lab/j0", *self.guest, "--node", peer.name, "--after", "lab/e4*")
         worker.stop()
         peer.start()
+        peer.run("role", "box", "worker")
         peer.run("key", "grant", "guest", "--triggers", "1")
         worker.start()
         fleet.wait_until(lambda: "on worker box wait there, because key guest" in self.status(), 60, "`status` names the worker")

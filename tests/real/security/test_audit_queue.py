@@ -44,12 +44,15 @@ class AuditQueue(fleet_case.FleetCase):
         self.peer.stop()
         for command in ("emit", "go"), ("run", "job"), ("pause", "job"), ("resume", "job"), ("rm", "job"):
             self.worker.run(*self.guest, *command, status=None)
+        self.assertIn("leave --force", self.worker.run("leave", status=fleet.FAILED).stderr)
         self.worker.kill()
         self.peer.start()
         self.peer.run(*self.guest, "rm", "job")
         self.peer.run("key", "revoke", "guest")
         self.worker.start()
         fleet.wait_until(lambda: self.actions() == ["add", "rm", "emit", "run", "pause", "resume", "rm"], 60, "all are listed")
+        self.assertEqual([row["after_revocation"] for row in self.peer.ask("history", "job")["changes"]], [True] * 4 + [False] * 2)
+        self.assertIn("run (after revocation)", self.peer.run("history").stdout)
         self.assertEqual(self.peer.log_text().count(" emitted main/go "), 1)
         fleet.wait_until(lambda: not store_files.query(self.worker, "SELECT 1 FROM meta WHERE key LIKE 'audit-queue/%'"), 60,
                          "the worker has deleted its copies")
@@ -79,6 +82,9 @@ class AuditQueue(fleet_case.FleetCase):
         self.assertIn(b"history of changes", replies)
         fleet.wait_until(lambda: self.actions().count("emit") == count, 60, "every event is listed")
         self.assertEqual(self.peer.ask("history")["gaps"], [])
+        self.peer.stop()
+        self.peer.start("--store-size", "20M")
+        fleet.wait_until(lambda: not self.is_refused(), 60, "the worker takes the key's events again")
 
     def test_a_worker_that_becomes_the_only_peer_logs_its_queue(self):
         self.start()

@@ -86,6 +86,7 @@ static void connect(struct support_core *core)
                                        .permits = &core->permits};
     triggers_init(&core->schedule);
     connect_upper(core);
+    core->ingest.audit_queue.net = &core->net;
     reconciler_init(&core->ingest);
     core->answers.on_continue = api_continue_request;
     core->answers.check_peers = peer_reply_check;
@@ -186,6 +187,7 @@ void support_core_deinit(struct support_core *core)
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
     inquiries_deinit(&core->self.inquiries);
+    audit_queue_deinit(&core->ingest.audit_queue);
     held_deinit(&core->ingest.held);
     refused_deinit(&core->ingest.refused);
     replication_deinit(&core->ledger.replication);

@@ -78,20 +78,42 @@ static bool is_wanted(struct listing *listing, const struct node_id *signer)
     return !listing->has_more;
 }
 
-static json_t *row_document(const struct change *change, const struct change_text *text, const char *name)
+// Returns true if the change has arrived after a revocation that voids it. No peer has acted on it, but a
+// worker may have. A stolen worker can also make that up.
+static bool is_after_revocation(const struct listing *listing, const struct change *change)
+{
+    const struct authority_log *log = &listing->list.session->trust.log;
+    const struct node_id *signer = &change->entry.envelope.signer;
+    if (change->entry.envelope.kind == ENVELOPE_AUTHORITY || hash_is_zero(&change->id.hash) ||
+        !permission_is_void(log, signer, &change->id.hash))
+        return false;
+    for (size_t i = 0; i < log->entry_count && listing->authority[i].arrived_ms <= change->arrived_ms; i++) {
+        const struct authority_log_entry *item = log->entries[listing->authority[i].index];
+        const struct node_id key = item->entry.change == AUTHORITY_REVOKE
+                                       ? node_id_of(&item->entry.revoke.key)
+                                       : (struct node_id){0};
+        if (!item->is_void && node_id_equal(&key, signer))
+            return true;
+    }
+    return false;
+}
+
+static json_t *row_document(const struct listing *listing, const struct change *change,
+                            const struct change_text *text, const char *name)
 {
     const struct node_id *signer = &change->entry.envelope.signer;
     const struct hash *input = &change->entry.private_hash;
-    return json_pack(
-        "{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:b}", "at",
-        document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
-        document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject, "version",
-        text->version ? document_number(text->version) : json_null(), "record",
-        hash_is_zero(&change->id.hash) ? json_null() : document_hex(&change->id, HASH_SIZE), "verified",
-        change->is_verified, "second_hand", !change->is_verified && change->entry.class == AUDIT_SECOND_HAND,
-        "detail", document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff),
-        "arrived", document_time(change->arrived_ms), "input_hash",
-        hash_is_zero(input) ? json_null() : document_hex(input, HASH_SIZE), "superseded", text->has_lost);
+    return json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:b, s:b}", "at",
+                     document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
+                     document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject,
+                     "version", text->version ? document_number(text->version) : json_null(), "record",
+                     hash_is_zero(&change->id.hash) ? json_null() : document_hex(&change->id, HASH_SIZE),
+                     "verified", change->is_verified, "second_hand",
+                     !change->is_verified && change->entry.class == AUDIT_SECOND_HAND, "detail",
+                     document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff),
+                     "arrived", document_time(change->arrived_ms), "input_hash",
+                     hash_is_zero(input) ? json_null() : document_hex(input, HASH_SIZE), "superseded",
+                     text->has_lost, "after_revocation", is_after_revocation(listing, change));
 }
 
 static void print_row(struct listing *listing, const struct change *change, const struct change_text *text,
@@ -111,8 +133,10 @@ static void print_row(struct listing *listing, const struct change *change, cons
     AUTO_FREE char *words =
         print_new("%s%s%.*s", dated, change->is_verified ? "" : doubt, (int)text->detail.size, detail);
     // Not in the detail, where the signer's own text could imitate it.
-    const struct print_text action =
-        print_format("%s%s", text->action, text->has_lost ? " (superseded)" : "");
+    const struct print_text action = print_format("%s%s", text->action,
+                                                  is_after_revocation(listing, change) ? " (after revocation)"
+                                                  : text->has_lost                     ? " (superseded)"
+                                                                                       : "");
     const char *const cells[] = {when.text, name, action.text, subject, words};
     for (size_t i = 0; !listing->prints_diffs && i < COUNT_OF(cells); i++)
         grid_add(&listing->grid, cells[i]);
@@ -133,7 +157,7 @@ static void add_row(struct listing *listing, const struct change *change, const 
     listing->count++;
     if (change->is_verified)
         shown_add(&listing->list.session->trust, change->entry.envelope.raw, SHOWN_HISTORY);
-    RESULT_ADD(listing->rows, row_document(change, text, name.text),
+    RESULT_ADD(listing->rows, row_document(listing, change, text, name.text),
                print_row(listing, change, text, name.text));
 }
 
@@ -404,8 +428,8 @@ int commands_history(const struct command_line *line)
     RETURN_IF_ERROR(option_time(line, "since", &context, &listing.since_ms));
     RETURN_IF_ERROR(session_open(line, &session));
     RETURN_IF_ERROR(change_list_refresh(&listing.list));
-    if (!job[0])
-        RETURN_IF_ERROR(load_authority(&listing));
+    RETURN_IF_ERROR(load_authority(&listing));
+    listing.authority_count = job[0] ? 0 : listing.authority_count;
     RETURN_IF_ERROR(list_changes(&listing));
     if (listing.by && !listing.count && !is_operator_name(&session.trust.log, listing.by))
         print_notice(

@@ -204,11 +204,17 @@ void api_leave_replicate(struct api *api, struct answer *answer)
 {
     bool is_done = anti_entropy_is_synced(api->ledger) &&
                    inbox_sync_is_complete(&api->ingest->sources->deliveries) &&
-                   !replication_is_pending(api->ledger);
+                   !replication_is_pending(api->ledger) && !api->ingest->audit_queue.count;
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
     if (!fleet_is_alone(api->fleet) && !is_done && api->self->now_ms < answer->deadline_ms)
         return;
     coalesce_write_all(api->runs);
+    if (api->ingest->audit_queue.count && !answer->local && !fleet_is_out(api->fleet)) {
+        answer_close(api->answers, answer, 1,
+                     "operators have given this worker commands that no peer has confirmed for its history; "
+                     "see `katydid status`, or give those entries up with `katydid leave --force`");
+        return;
+    }
     if (!has_handed_files_over(api, answer))
         return;
     answer->is_unsynced = !is_done && has_others(api) && !fleet_is_out(api->fleet);

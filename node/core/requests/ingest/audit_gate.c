@@ -225,10 +225,13 @@ static void log_authority(struct self *self, const struct envelope *envelope, co
                   entry.operator_.name, is_void ? " (void)" : "");
 }
 
-static void add_entry(struct self *self, const struct envelope *envelope, enum effect_write_class class)
+// With `is_foreign`, the entry's time holds only until this node gets the record itself.
+static void add_entry(struct self *self, const struct envelope *envelope, enum effect_write_class class,
+                      bool is_foreign)
 {
     outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
                                                        .class = class,
+                                                       .is_foreign = is_foreign,
                                                        .stamp = stamp_of_wall_ms(self->wall_ms),
                                                        .envelope = envelope->raw});
 }
@@ -257,8 +260,8 @@ static void note_parameters(struct self *self, const struct envelope *envelope)
         run_parameters_note_logged(self, event.parameters, &envelope->signer);
 }
 
-void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id,
-                            enum effect_write_class class)
+// Writes the record's lines to the agent's log. Returns true if it is listed, and the store does not log it.
+static bool report(struct self *self, const struct envelope *envelope, const struct record_id *id)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0}, command = {0};
     const struct authority_log_operator *signer =
@@ -274,11 +277,9 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
     if (signer && envelope->kind == ENVELOPE_EVENT)
         log_event(self, envelope, hash, signer->name, key);
     if (!signer || !audit_entry_read(envelope->raw, &scratch, &entry) || !is_listed(self, &entry))
-        return;
-    if (entry.is_routine)
-        add_entry(self, envelope, class);
+        return false;
     if (envelope->kind == ENVELOPE_EVENT)
-        return;
+        return true;
     if (audit_entry_is_redacted(&entry)) // the record's id could confirm a guess at its input
         hex_encode(&entry.private_hash, HASH_SIZE, hash);
     describe_command(self, &entry.envelope, &command);
@@ -290,6 +291,14 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
     for (size_t at = COMMAND_SIZE_MAX; at + 1 < command.size; at += COMMAND_SIZE_MAX)
         outbox_notice(&self->outbox, EFFECT_INFO, "audit: continued %.32s: %.*s", hash, COMMAND_SIZE_MAX,
                       (const char *)command.data + at);
+    return entry.is_routine;
+}
+
+void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id,
+                            enum effect_write_class class)
+{
+    if (report(self, envelope, id))
+        add_entry(self, envelope, class, false);
 }
 
 // --- records that only a worker has had ---
@@ -336,18 +345,19 @@ static bool is_reported(const struct self *self, const struct envelope *envelope
            verified_records_has(&self->verified, bytes_of(&mark, sizeof mark));
 }
 
-// Logs a verified record, which the store does not get otherwise.
+// Logs a verified record, which the store does not get otherwise. An entry that it has keeps its time, or a
+// stolen worker could reorder the history.
 static void log_missed(struct self *self, const struct audit_entry *entry, const struct record_id *id)
 {
     const struct hash mark = mark_of(entry->envelope.raw);
     const enum effect_write_class class =
         self->storage == EVENT_STORAGE_OK ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY;
     if (is_listed(self, entry)) // also if it is reported, because there may have been no space then
-        add_entry(self, &entry->envelope, class);
+        add_entry(self, &entry->envelope, class, true);
     if (is_reported(self, &entry->envelope, id))
         return;
     verified_records_add(&self->verified, bytes_of(&mark, sizeof mark));
-    audit_gate_on_accepted(self, &entry->envelope, id, class);
+    (void)report(self, &entry->envelope, id);
 }
 
 bool audit_gate_on_upload(struct self *self, struct bytes record)

@@ -19,8 +19,8 @@ enum {
     BATCH_BYTES = BOUND(16 * 1024, 1), // a larger record goes alone
     SEND_MS = 2000,                    // table sync goes first, because an `exec` is listed with its start
     RECEIPT_MS = 30 * 1000,
-    RESEND_MS = 10 * 1000,
-    RESEND_BYTES_PER_S = 16, // held records can wait for months, on a metered link
+    PROBE_MS = 15 * 1000,
+    METERED_PROBE_MS = 10 * 60 * 1000,
 };
 
 struct audit_queue_item {
@@ -129,8 +129,8 @@ void audit_queue_load(struct audit_queue *queue, uint64_t sequence, struct bytes
     (void)append(queue, sequence, record);
 }
 
-static enum audit_urgency urgency_min(const struct audit_queue *queue, const struct node_id *key,
-                                      bool is_event)
+enum audit_urgency audit_queue_urgency_min(const struct audit_queue *queue, const struct node_id *key,
+                                           bool is_event)
 {
     enum audit_urgency least = AUDIT_WORK;
     size_t size_bytes = 0;
@@ -147,14 +147,6 @@ static enum audit_urgency urgency_min(const struct audit_queue *queue, const str
     return size_bytes >= SHARE_BYTES && least == AUDIT_WORK ? AUDIT_STOP : least;
 }
 
-enum audit_urgency audit_queue_urgency_min(const struct audit_queue *queue, const struct node_id *key,
-                                           bool is_event)
-{
-    // While the peers may have version 1.1, which releases nothing, a full queue only stops growing.
-    return audit_has_event_entries(&queue->net->self->authority) ? urgency_min(queue, key, is_event)
-                                                                 : AUDIT_WORK;
-}
-
 bool audit_queue_refuses_work(const struct audit_queue *queue, const struct node_id *key)
 {
     return audit_queue_urgency_min(queue, key, false) || audit_queue_urgency_min(queue, key, true);
@@ -162,12 +154,13 @@ bool audit_queue_refuses_work(const struct audit_queue *queue, const struct node
 
 void audit_queue_add(struct audit_queue *queue, struct bytes record)
 {
-    struct audit_entry entry;
-    if (!audit_gate_read_upload(record, &entry) ||
-        !authority_log_find_operator(&queue->net->self->authority, &entry.envelope.signer) ||
-        entry.urgency < urgency_min(queue, &entry.envelope.signer, entry.class == AUDIT_EVENTS))
+    struct envelope envelope;
+    if (envelope_parse(record, &envelope) ||
+        !authority_log_find_operator(&queue->net->self->authority, &envelope.signer))
         return;
-    store(queue, append(queue, queue->next_sequence, record), record);
+    const struct audit_queue_item *item = append(queue, queue->next_sequence, record);
+    if (item)
+        store(queue, item, record);
     audit_queue_follow_fleet(queue);
 }
 
@@ -175,12 +168,23 @@ void audit_queue_add(struct audit_queue *queue, struct bytes record)
 
 static timer_callback send_batch;
 
-static void resend_held(void *context, struct timeout *timer)
+static bool is_held_alike(const struct audit_queue_item *item, const struct audit_queue_item *other)
+{
+    return item->is_held && other->is_held && item->is_event == other->is_event &&
+           item->urgency == other->urgency && node_id_equal(&item->signer, &other->signer);
+}
+
+// Sends the oldest held record of each kind and key again. The others follow when that is released.
+static void probe(void *context, struct timeout *timer)
 {
     struct audit_queue *queue = context;
     (void)timer;
-    for (size_t i = 0; i < queue->count; i++)
-        queue->items[i].is_due = true;
+    for (size_t i = 0; i < queue->count; i++) {
+        size_t after = queue->items[i].is_held ? i : 0;
+        while (after && !is_held_alike(&queue->items[after - 1], &queue->items[i]))
+            after--;
+        queue->items[i].is_due |= !after;
+    }
     audit_queue_follow_fleet(queue);
 }
 
@@ -192,37 +196,38 @@ static bool is_among(const struct hash *id, const struct hash *ids, size_t count
 static void apply_receipt(struct audit_queue *queue, const struct audit_message *receipt)
 {
     struct self *self = queue->net->self;
-    size_t kept_count = 0, held_bytes = 0;
+    size_t kept_count = 0;
+    bool has_held = false, has_space = false;
     for (size_t i = 0; i < queue->count; i++) {
         struct audit_queue_item item = queue->items[i];
         // `key rotate root` can undo the grant of a key. No peer could verify its records.
         if (is_among(&item.id, receipt->released, receipt->released_count) ||
             !authority_log_find_operator(&self->authority, &item.signer)) {
+            has_space |= item.is_held;
             store(queue, &item, (struct bytes){0});
             buffer_deinit(&item.record);
             continue;
         }
+        item.is_due |= has_space;
         if (is_among(&item.id, receipt->held, receipt->held_count)) {
             item.is_held = true;
             item.is_due = false;
         }
-        held_bytes += item.is_held ? item.record.size : 0;
+        has_held |= item.is_held;
         queue->items[kept_count++] = item;
     }
     queue->count = kept_count;
     queue->peer = (struct node_id){0};
     timer_stop(&self->timers, &queue->send_timer);
-    if (receipt->held_count || !held_bytes)
-        timer_stop(&self->timers, &queue->resend_timer);
     // A receipt that names nothing must not make the two nodes spin.
     if (queue->count)
         timer_start(&self->timers, &queue->send_timer,
                     self->now_ms + (receipt->released_count || receipt->held_count ? 0 : RECEIPT_MS),
                     send_batch, queue);
-    if (held_bytes)
-        timer_start_lazy(&self->timers, &queue->resend_timer,
-                         self->now_ms + RESEND_MS + held_bytes / RESEND_BYTES_PER_S * 1000, resend_held,
-                         queue);
+    if (has_held)
+        timer_start_lazy(&self->timers, &queue->probe_timer,
+                         self->now_ms + (self->profile == PROFILE_METERED ? METERED_PROBE_MS : PROBE_MS),
+                         probe, queue);
 }
 
 bool audit_queue_on_receipt(struct audit_queue *queue, struct bytes body)

@@ -21,7 +21,7 @@ struct audit_queue {
     size_t count, capacity;
     uint64_t next_sequence;
     struct node_id peer; // whose receipt is awaited, or zero
-    struct timeout send_timer, resend_timer;
+    struct timeout send_timer, probe_timer;
     struct audit_queue_receipt *receipts; // owned; on a peer, those that wait for the disk, one per worker
     size_t receipt_count, receipt_capacity;
 };

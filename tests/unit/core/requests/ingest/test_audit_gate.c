@@ -48,7 +48,9 @@ static bool is_upload_logged(const struct support_record *record)
 {
     support_core_drain(core);
     assert_true(audit_gate_on_upload(&core->self, buffer_view(&record->envelope)));
-    return support_core_next(core, EFFECT_STORE) != NULL;
+    const struct effect *effect = support_core_next(core, EFFECT_STORE);
+    assert_true(!effect || effect->is.write.is_foreign); // so it moves no entry that the log has
+    return effect != NULL;
 }
 
 static void a_stolen_worker_uploads_no_forgery_no_definition_and_nothing_out_of_scope(void **state)
