@@ -145,7 +145,7 @@ class Webhooks(fleet_case.FleetCase):
         self.node.run("set", "deploy", "--event", "old")
         self.hook("add")
         self.assertNotIn("fires trigger", self.node.run("export").stdout)
-        self.node.run("apply", "-", stdin=self.node.run("export").stdout.replace("event: {name: main/old}", "triggers: [{event: new}, {event: old}]"))
+        self.node.run("apply", "-", stdin=self.node.run("export").stdout.replace("event: {name: main/old}", "event: [new, old]"))
         self.assertIn("# the webhook fires trigger 2", self.node.run("export").stdout)
 
     def test_at_most_once_allows_one_gateway(self):
