@@ -110,6 +110,7 @@ class History(fleet_case.FleetCase):
         one.run("run", "feed", "--data", "marker")
         self.assertIn("6 bytes of data", changes(one, "feed")[0]["detail"])
 
+    @suite.nightly
     def test_expensive_diffs_of_a_key_share_a_budget_and_hide_no_change(self):
         one = self.fleet.first_node()
         ann = "--operator", one.operator("ann")

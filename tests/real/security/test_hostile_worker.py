@@ -63,7 +63,7 @@ class HostileWorker(fleet_case.FleetCase):
         self.forge_success(self.spare, "build")
         fleet.wait_until(lambda: self.ended("deploy"), 30, "deploy follows a peer's result")
 
-    @suite.slow
+    @suite.nightly
     def test_status_names_a_node_whose_records_exceed_its_quota(self):
         self.prod.add("build", "--at", "in 9h", "--shell", "true")
         self.spare.stop()
