@@ -31,6 +31,16 @@ class History(fleet_case.FleetCase):
             self.assertIn("only from a peer", " ".join(worker.run(*command, status=fleet.FAILED).stderr.split()))
         worker.run("run", "job", status=None)
         fleet.wait_until(lambda: len(worker.ended("job", "ok")) == 2, 60, "a plain run needs no peer")
+        one.start()
+        fleet.wait_until(lambda: len(changes(one, "job")) == 3, 60, "it is listed")
+        one.run("history", "exec", status=fleet.NOT_FOUND)
+
+    def test_a_narrowed_key_is_not_called_revoked_and_its_job_says_why_it_waits(self):
+        one = self.fleet.first_node()
+        one.add("job", "--operator", one.operator("ann"), "--cron", "0 2 29 2 *", "--", "true")
+        one.run("key", "grant", "ann", "--namespace", "other")
+        self.assertEqual([row["action"] for row in changes(one)[:2]], ["key grant", "add"])
+        self.assertIn("until a valid key signs", one.run("run", "job").stderr)
 
     def test_an_event_or_request_that_only_a_worker_had_is_listed_with_its_run(self):
         one = self.fleet.first_node()

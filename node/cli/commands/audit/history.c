@@ -206,14 +206,16 @@ static int load_authority(struct listing *listing)
     return COMMAND_DONE;
 }
 
-// Returns true if the entry is a part of a revocation's list, and a later row stands for it. One that ends
-// its branch can still have decided a fork.
+// Returns true if the entry is a part of the list of a revocation or grant, and a later row stands for it.
+// One that ends its branch can still have decided a fork.
 static bool is_continued(const struct authority_log *log, const struct authority_log_entry *item)
 {
     for (size_t i = 0; item->entry.revoke.more && i < log->entry_count; i++) {
         const struct authority_log_entry *next = log->entries[i];
+        const bool is_grant = next->entry.change == AUTHORITY_OPERATOR; // one that narrows the key
         if (next->previous == item &&
-            memcmp(&next->entry.revoke.key, &item->entry.revoke.key, sizeof(struct public_key)) == 0)
+            public_key_equal(is_grant ? &next->entry.operator_.key : &next->entry.revoke.key,
+                             &item->entry.revoke.key))
             return true;
     }
     return false;

@@ -217,6 +217,9 @@ int run_request_prepare(const struct command_line *line, struct session *session
         return print_failure("this version of %s was rejected; fix the job, or roll it out once more with "
                              "`katydid set %s --again`",
                              job, job);
+    if (session->view.signed_.permission != PERMISSION_GRANTED)
+        print_notice("%s: %s, so the run waits until a valid key signs the job again", job,
+                     permission_text(session->view.signed_.permission));
     if (command_line_has(line, "chain"))
         RETURN_IF_ERROR(run_chain_check(&session->client));
     *ret_request = run_request_new(RUN_REQUEST_RUN, session->view.job,

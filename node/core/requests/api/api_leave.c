@@ -212,7 +212,8 @@ void api_leave_replicate(struct api *api, struct answer *answer)
     if (api->ingest->audit_queue.count && !answer->local && !fleet_is_out(api->fleet)) {
         answer_close(api->answers, answer, 1,
                      "operators have given this worker commands that no peer has confirmed for its history; "
-                     "see `katydid status`, or give those entries up with `katydid leave --force`");
+                     "bring a peer online and see `katydid status` there, or give those entries up with "
+                     "`katydid leave --force`");
         return;
     }
     if (!has_handed_files_over(api, answer))

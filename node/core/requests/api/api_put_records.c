@@ -221,6 +221,17 @@ static int ingest_at_pace(struct api *api, struct bytes record, struct ingest_re
     return outcome;
 }
 
+// Returns true if the record would start a transient job whose definition this request has failed to add.
+static bool starts_refused_job(const struct api *api, const struct answer *answer, struct bytes record)
+{
+    struct envelope envelope;
+    if (answer->put_count < 2 || answer->puts[answer->put_count - 2].outcome != CONTROL_PUT_REFUSED ||
+        envelope_parse(record, &envelope))
+        return false;
+    const struct intent intent = read_intent(&envelope);
+    return intent.is_run && transient_is_job(intent.job) && !table_find_named(&api->self->table, intent.job);
+}
+
 static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool is_urgent)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
@@ -228,6 +239,8 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
     struct ingest_result result = {.text =
                                        fault.text[0] ? fault.text : refuse_record(api, record, is_urgent)};
     char text[LIMIT_TEXT_SIZE_MAX];
+    if (!result.text && starts_refused_job(api, answer, record))
+        result.text = put[-1].text;
     if (!result.text)
         result.text = refuse_ineffective(api, record, text);
     int outcome = result.text ? INGEST_REFUSED : ingest_at_pace(api, record, &result);
