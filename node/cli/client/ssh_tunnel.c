@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -40,8 +41,10 @@ enum {
 struct tunnel {
     const char *url, *directory;
     struct tunnel_host host;
-    int lifeline; // ends with the command's process
-    int stream;   // ssh's standard input and output
+    int lifeline;      // ends with the command's process
+    int stream;        // ssh's standard input and output
+    int errors;        // its standard error during the first login, otherwise -1
+    size_t error_size; // read from that
     pid_t ssh;
     void (*on_hangup)(int); // how the command handles SIGHUP
     char greeting[1024];
@@ -123,20 +126,21 @@ static bool is_dropbear(void)
     return path && name_is_listed(strrchr(path, '/') + 1, "dbclient,dropbear,dropbearmulti");
 }
 
-// A later session asks and prints nothing, because the command is using the terminal.
-[[noreturn]] static void execute_ssh(const struct tunnel *tunnel, int stream, bool is_first)
+// A later session has no `errors`. It asks and prints nothing, because the command is using the terminal.
+[[noreturn]] static void execute_ssh(const struct tunnel *tunnel, int stream, int errors)
 {
+    const bool is_first = errors >= 0;
     const char *path = path_of(tunnel->url);
     const char *command =
         print_new("env PATH=\"$PATH:/usr/local/bin:$HOME/.local/bin\" katydid " TUNNEL_ARGUMENT "%s",
                   strlen(path) > 1 ? print_new(" --dir '%s'", path) : "");
     dup2(stream, STDIN_FILENO);
     dup2(stream, STDOUT_FILENO);
-    if (!is_first) {
-        // NOLINTNEXTLINE(*StdCLibraryFunctions): without /dev/null, ssh keeps our stderr
-        dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+    // NOLINTNEXTLINE(*StdCLibraryFunctions): without /dev/null, dup2() fails
+    if (dup2(is_first ? errors : open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO) < 0)
+        close(STDERR_FILENO);
+    if (!is_first)
         setsid(); // BatchMode does not reach the ssh of a jump host
-    }
     signal(SIGTERM, SIG_DFL);
     signal(SIGHUP, tunnel->on_hangup); // with this signal, ssh ends its proxy
     unsetenv("KATYDID_PASSPHRASE");
@@ -156,25 +160,66 @@ static bool is_dropbear(void)
     _exit(STATUS_NO_SSH);
 }
 
-// Waits until `fd` is readable. Returns false if the command has ended.
-static bool await(const struct tunnel *tunnel, int fd)
+// Prints what waits on ssh's standard error, escaped. Returns false if there was nothing.
+static bool relay_errors(struct tunnel *tunnel)
 {
-    struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = tunnel->lifeline, .events = POLLIN}};
-    while (poll(ready, COUNT_OF(ready), -1) < 0 && errno == EINTR)
-        ;
-    return !ready[1].revents;
+    char text[4096];
+    const ssize_t size = read(tunnel->errors, text, sizeof text - 1);
+    if (!size || tunnel->error_size > NOISE_SIZE_MAX)
+        file_close_fd(&tunnel->errors);
+    if (size <= 0)
+        return false;
+    text[size] = '\0';
+    tunnel->error_size += (size_t)size;
+    for (char *rest = text, *line; (line = strsep(&rest, "\r\n"));)
+        if (line[0])
+            print_notice("%s: %s", tunnel->host.name, line);
+    return true;
+}
+
+// Discards ssh's standard error from now on. The host writes to it, and could paint over what the command
+// shows before it signs. A process goes on reading, because a closed pipe would kill a ProxyCommand.
+static void discard_errors(struct tunnel *tunnel)
+{
+    if (tunnel->errors >= 0 && fork() == 0) {
+        dup2(tunnel->errors, STDIN_FILENO);
+        file_close_range(STDOUT_FILENO, INT_MAX);
+        fcntl(STDIN_FILENO, F_SETFL, 0);
+        for (char text[4096]; read(STDIN_FILENO, text, sizeof text) > 0;)
+            ;
+        _exit(0);
+    }
+    file_close_fd(&tunnel->errors);
+}
+
+// Waits until `fd` is readable. Returns false if the command has ended.
+static bool await(struct tunnel *tunnel, int fd)
+{
+    for (;;) {
+        struct pollfd ready[] = {{.fd = fd, .events = POLLIN},
+                                 {.fd = tunnel->lifeline, .events = POLLIN},
+                                 {.fd = tunnel->errors, .events = POLLIN}};
+        const bool has_failed = poll(ready, COUNT_OF(ready), -1) < 0 && errno != EINTR;
+        if (ready[2].revents)
+            (void)relay_errors(tunnel);
+        if (has_failed || ready[0].revents || ready[1].revents)
+            return !ready[1].revents;
+    }
 }
 
 // Starts ssh, and reads the greeting. Call hang_up() even after a failure.
 static bool dial(struct tunnel *tunnel, bool is_first)
 {
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+    int ends[2], errors[2] = {-1, -1};
+    if ((is_first && (pipe2(errors, O_CLOEXEC) || fcntl(errors[0], F_SETFL, O_NONBLOCK))) ||
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return false;
     tunnel->ssh = fork();
     if (!tunnel->ssh)
-        execute_ssh(tunnel, ends[1], is_first);
+        execute_ssh(tunnel, ends[1], errors[1]);
     close(ends[1]);
+    file_close_fd(&errors[1]);
+    tunnel->errors = errors[0];
     tunnel->stream = ends[0];
     char *line = tunnel->greeting;
     for (size_t at = 0, size = 0; size < NOISE_SIZE_MAX && await(tunnel, ends[0]); size++) {
@@ -331,9 +376,12 @@ static const char *log_in(struct tunnel *tunnel, struct pin *ret_pin)
     prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
     if (dial(tunnel, true)) {
         prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0);
+        discard_errors(tunnel);
         return parse_greeting(tunnel, ret_pin, true);
     }
     const int status = hang_up(tunnel, REDIAL_MS);
+    while (relay_errors(tunnel))
+        ;
     if (status == STATUS_SSH_FAILED) // otherwise a ControlPersist master may remain, and should
         end_proxies();
     return explain(status);
@@ -393,7 +441,7 @@ const char *tunnel_open(const char *url, const char *known)
     }
     close(lifeline[child != 0]);
     if (!child)
-        run((struct tunnel){url, directory, .lifeline = lifeline[1], .stream = -1}, known);
+        run((struct tunnel){url, directory, .lifeline = lifeline[1], .stream = -1, .errors = -1}, known);
     if (read(lifeline[0], &(char){0}, 1) != 1)
         directory[0] = '\0';
     return directory;

@@ -84,6 +84,12 @@ class Laptop(fleet_case.FleetCase):
             self.shell("echo more >>big; " + line)
             self.assertLess((self.home / "sent").stat().st_size, 1_000_000)
 
+    def test_the_host_cannot_write_to_the_terminal(self):
+        self.serve(self.nas, 'printf "early\\033[2J\\n" >&2; sleep 1; exec "$K" "$@" < <(head -c 1; echo late >&2; exec cat)')
+        output = self.shell("katydid jobs")
+        self.assertIn("nas: early\\x1b[2J", output)
+        self.assertNotRegex(output, "\x1b|late")
+
     def test_revert_asks_for_a_last_good_version_that_the_host_has_named(self):
         self.shell("katydid add app --restart always AS -- sleep 999; katydid set app --wait; "
                    "katydid set app -- false; katydid set app --shell 'exit 2'")
@@ -108,7 +114,7 @@ class Laptop(fleet_case.FleetCase):
     def test_the_parts_of_a_url_reach_ssh(self):
         write_script(self.home / "bin/ssh", f'{shutil.which("ssh")} -F none -G "$@" >&2; exit 255')
         for url, host, port in ("ann@corp.example@nas", "nas", 22), ("ann%40corp.example@[::1]:23/dir", "::1", 23):
-            self.assertIn(f"user ann@corp.example\nhostname {host}\nport {port}\n", self.shell(f"! katydid jobs --url 'ssh://{url}'"))
+            self.assertRegex(self.shell(f"! katydid jobs --url 'ssh://{url}'"), f": user ann@corp.example\n.*: hostname {host}\n.*: port {port}\n")
         for url in "a@-Jb", "[-Jb]", "-a@b", "a%60b@c", "a%h", "a:-1", "a@", "[::1", "[::1]x", "a,b", "a/$b":
             self.shell(f"katydid jobs --url 'ssh://{url}'", fleet.USAGE)
 
