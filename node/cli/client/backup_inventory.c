@@ -2,6 +2,19 @@
 
 #include "node/os/clock.h"
 
+bool inventory_admits(struct bytes record, int outcome)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (outcome != TABLE_OUT_OF_SCOPE || envelope_parse(record, &envelope) ||
+        table_record_read(&envelope, &arena, &fields))
+        return outcome == 0 || outcome == TABLE_SUPERSEDED;
+    print_notice("leaving out a record of %s/%s: %s", fields.namespace_name, fields.name,
+                 table_outcome_text(outcome));
+    return true;
+}
+
 void inventory_count(struct inventory *inventory, const struct authority_log *log, const struct table *table)
 {
     for (struct table_job *job = NULL; (job = table_next_job(table, job));) {

@@ -129,6 +129,14 @@ class Backup(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(pi.ended("mend")) >= 2, 60, "the new nas runs the jobs of the old one")
         self.assertEqual((len(pi.ended("mend")), self.new.runs("mend", "--duplicates")), (2, []))
 
+    def test_a_silent_worker_holds_up_no_backup(self):
+        worker = self.fleet.join("w", self.nas, "--worker", start=False)
+        worker.start("--profile", "metered")  # so it is not soon taken for dead
+        self.nas.add("talk", "--every", "30d", "--node", "w", "--", "echo", "hello")
+        self.nas.run("run", "talk", "--wait")
+        worker.freeze()
+        self.assertTrue(self.nas.ask("backup", self.file, "--history")["complete"])
+
     @needs.program("strace")
     def test_backup_syncs_file_and_directory(self):
         self.assertIs(self.nas.renames("backup", self.file)[self.file], True)
@@ -151,6 +159,7 @@ class Backup(fleet_case.FleetCase):
         self.assertIn("truncated", refusal(write(bad, original[:-22])))
         self.assertIn("damaged", refusal(write(bad, original[:300] + bytes([original[300] ^ 1]) + original[301:])))
         self.nas.operator("anna")
+        self.assertIn("would undo that", refusal(self.file))  # no later command has seen the entry yet
         self.nas.run("key", "list")
         self.assertIn("would undo that", refusal(self.file))
         self.lose(self.nas)

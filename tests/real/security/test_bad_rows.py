@@ -18,7 +18,11 @@ class BadRows(fleet_case.FleetCase):
             for arguments in (["sign-needs", path, key, number, job, fleet.LOGIN, "files", "absent"], ["put", node.directory, path]):
                 subprocess.run([fleet.ATTACKER, *arguments], env={**self.fleet.environment, "ATTACKER_UPGRADE_FLAG": "1"},
                                timeout=120, check=True)
+        self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
+        node.run("backup", self.fleet.path("old.katydid"))
         node.binary = fleet.BINARY  # only the command line, so far
+        self.assertIn("lab/odd", self.fleet.node("new").run("init", "--from", self.fleet.path("old.katydid")).stderr)
+        self.assertIn("lab/odd", node.run("backup", self.fleet.path("new.katydid")).stderr)
         for command in "jobs", "export":
             done = node.run(command, status=fleet.FAILED)
             self.assertIn("backup", done.stdout)

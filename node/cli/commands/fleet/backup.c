@@ -142,7 +142,7 @@ static int add_table(struct backup *backup)
         int outcome = table_add(&backup->table, &backup->session.trust.log, reply.is.record, &id);
         if (outcome == 0 || outcome == TABLE_SUPERSEDED)
             archive_add(&backup->writer, ARCHIVE_RECORD, reply.is.record);
-        else
+        else if (!inventory_admits(reply.is.record, outcome))
             refusal = outcome;
     }
     RETURN_IF_ERROR(client_end(client));

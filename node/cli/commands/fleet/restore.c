@@ -117,7 +117,7 @@ static bool load_table(struct restoring *restoring)
         if (record.data[0] == ENVELOPE_RUN_REQUEST)
             continue; // it would run again
         int outcome = table_add(&restoring->table, &restoring->session.trust.log, record, &id);
-        if (outcome && outcome != TABLE_SUPERSEDED)
+        if (!inventory_admits(record, outcome))
             return false;
     }
     return true;
@@ -135,8 +135,8 @@ static int load_backup(struct restoring *restoring)
 
 // ---- the operator ----
 
-// Fails if the user has seen authority log entries newer than the backup, because restoring it could
-// reinstate a revoked key.
+// Fails if the user has seen or signed authority log entries newer than the backup, because restoring it
+// could reinstate a revoked key.
 static int check_seen(const struct restoring *restoring)
 {
     const struct trust *trust = &restoring->session.trust;
@@ -148,7 +148,12 @@ static int check_seen(const struct restoring *restoring)
     if (!hash_equal(&seen.fleet.hash, &restoring->fleet.hash))
         return print_failure("the keys in %s belong to another fleet; choose another directory with --keys",
                              trust->keys);
-    if (!trust_log_covers(&trust->log, &seen))
+    // An entry counts as seen once a later command has read it, but as signed at once.
+    struct seen_versions *marks = seen_open(trust->keys);
+    const struct authority_log_head head = authority_log_get_head(&trust->log);
+    const bool has_signed_more = seen_get(marks, seen_key_of_successor(&head.id.hash)) != 0;
+    seen_close(marks);
+    if (has_signed_more || !trust_log_covers(&trust->log, &seen))
         return print_failure("keys were granted or revoked, or voters changed, after this backup, and "
                              "restoring would undo that: "
                              "use a newer backup, or remove %s/seen",

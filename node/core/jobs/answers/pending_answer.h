@@ -192,6 +192,7 @@ struct answer {
     uint32_t limit;
     bool omits_later_rounds;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
+    bool skips_workers; // their records reach the peers anyway
     bool only_replicas; // like `replicas`, but also for a job that runs on every node
     bool without_jobs;  // for a STATUS request
     bool is_overview;   // see control_request.overview

@@ -138,7 +138,8 @@ static bool may_ask(const struct ingest *ingest, const struct answer *answer,
 {
     return !node_id_equal(&node->id, &ingest->self->id) && !node->is_revoked &&
            links_may_send(ingest->net, &node->id, (enum message_type)answer->targets.query.type) &&
-           !(node->is_worker && fleet_is_worker(ingest->fleet, &ingest->self->id)) &&
+           !(node->is_worker &&
+             (answer->skips_workers || fleet_is_worker(ingest->fleet, &ingest->self->id))) &&
            worker_may_be_asked(ingest->jobs, &node->id, (uint8_t)answer->targets.query.type, answer->job);
 }
 
