@@ -9,6 +9,9 @@
 #include "node/cli/client/sign.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "proto/base/text.h"
+
+#define UNPROVEN "unproven:" // before the id in `signed_by`, if the agent may have chosen an old version
 
 // Stands in for the keys whose grant is void, and those of other fleets
 static const struct gate_origin UNKNOWN = {.author = "an unknown key", .key = {{1}}, .is_denied = true};
@@ -40,10 +43,15 @@ static struct print_text id_of(const struct node_id *author)
 
 void exported_print_author(const struct trust *trust, const struct gate_origin *origin, struct buffer *yaml)
 {
-    if (origin->is_denied || share_key_is_restricted(&trust->log, &origin->key))
-        buffer_add_format(yaml,
-                          "    signed_by: \"%s\" # %s; delete this line once you have checked the job\n",
-                          id_of(&origin->key).text, origin->author);
+    const char *doubt = origin->is_denied                                    ? "may no longer define it"
+                        : share_key_is_restricted(&trust->log, &origin->key) ? "is restricted"
+                        : origin->is_unproven                                ? "may have signed it long ago"
+                                                                             : NULL;
+    if (doubt)
+        buffer_add_format(
+            yaml, "    signed_by: \"%s%s\" # %s %s; delete this line once you have checked the job%s\n",
+            origin->is_unproven ? UNPROVEN : "", id_of(&origin->key).text, origin->author, doubt,
+            origin->attached.size_bytes ? " and its attached files" : "");
 }
 
 bool exported_is_foreign(const struct signer *signer, const struct trust_definition *version)
@@ -92,16 +100,19 @@ static struct hash hash_content(struct definition job)
     return definition_content(&job);
 }
 
-// Returns the origin for a file that names another key as the job's author.
+// Returns the origin for a file that names another key as the job's author, or an unproven version.
 static struct gate_origin find_named(const struct trust *trust, const char *signed_by)
 {
+    const bool is_unproven = text_starts_with(signed_by, UNPROVEN);
+    signed_by += is_unproven ? strlen(UNPROVEN) : 0;
     for (size_t i = 0; i < trust->log.operator_count; i++) {
         const struct authority_log_operator *author = &trust->log.operators[i];
         if (strcmp(id_of(&author->id).text, signed_by) == 0)
             return (struct gate_origin){.author = author->name,
                                         .key = author->id,
                                         .is_denied = author->is_revoked,
-                                        .is_restricted = !author->is_revoked};
+                                        .is_unproven = is_unproven,
+                                        .is_restricted = !author->is_revoked && !is_unproven};
     }
     return UNKNOWN;
 }

@@ -10,7 +10,9 @@
 #include "node/cli/client/sign_gate.h"
 
 void exported_remember(const struct trust *trust, const struct definition *job, const struct node_id *author);
-// Appends `signed_by` to the YAML of a job whose author is restricted or may no longer define it.
+// Appends `signed_by` to the YAML of a job whose author is restricted or may no longer define it, or that is
+// unproven. Each command that prints a stored version as YAML must call this, because `apply` cannot tell
+// where a text comes from.
 void exported_print_author(const struct trust *trust, const struct gate_origin *origin, struct buffer *yaml);
 // Returns true if the user has exported a version of the job from the signer of `version`, and that is
 // another key.

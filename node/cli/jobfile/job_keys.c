@@ -195,7 +195,7 @@ const struct job_key job_keys[] = {
     {"note", NULL, PLAIN(note), OPTION("note", "TEXT", "a description of the job", .heading = "General"),
      JOB_KEY_PER_JOB},
     {"signed_by", NULL, TYPE(TEXT, 0),
-     NO_OPTION("set by `export` to the id of a restricted or revoked author; `apply` asks before another key signs the job"),
+     NO_OPTION("set by `export` and `show` to the id of a restricted or revoked author; `apply` asks before another key signs the job"),
      JOB_KEY_PER_JOB | JOB_KEY_INPUT_ONLY, .read = read_signed_by},
 
     {"cron", NULL, TRIGGER(TEXT, expression, LIMIT_CRON_SIZE_MAX),

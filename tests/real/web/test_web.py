@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import termios
 import time
 
@@ -142,6 +143,50 @@ class Signing(fleet_case.FleetCase):
         web.close()  # must not block on the pending passphrase prompt
         self.assertTrue(termios.tcgetattr(its_end)[3] & termios.ECHO)
         self.assertEqual(node.runs(), [])
+
+    def stage_conflict(self, node, key, win_count):
+        """Makes the version of `key`, which has the note `lost`, lose against `win_count` edits of the owner."""
+        text = TEXT.replace("    user: root\n", "") + "    user: nobody\n    note: lost\n"
+        node.run("apply", "-", stdin=text.replace("lost", "first"))
+        two = self.fleet.join("two", node)
+        fleet.wait_until(lambda: "first" in two.run("show", "lab/backup", status=None).stdout, 60, "the job has spread")
+        two.stop()
+        records = node.run(*key, "apply", "-", "--print-records", stdin=text).stdout
+        for number in range(win_count):
+            node.run("set", "lab/backup", "--note", f"won{number}")
+        node.stop()
+        http_client.by_agent(two).ask("/v1/records", records)
+        node.start()
+        fleet.wait_until(lambda: node.ask("show", "lab/backup", status=None)["conflicts"], 60, "the versions conflict")
+
+    def check_conflict_needs_a_look(self, node, warning):
+        web = self.start_web(node)
+        shown = web.ask("/person/job", job="lab/backup")
+        draft = {"text": shown["conflicts"][0]["text"], "version": shown["version"]}
+        self.assertIn("note: lost", draft["text"])
+        self.assertIn(warning, web.ask("/person/check", draft)["said"])
+        self.assertIn("--accept", web.ask("/person/apply", draft, 409)["end"]["text"])
+        self.assertEqual(node.run("show", "lab/backup", status=None).stdout.count("signed_by"), 1)
+        web.ask("/person/apply", draft | {"text": re.sub(r" *signed_by: .*\n", "", draft["text"])})
+
+    def test_a_conflict_of_a_revoked_key_is_doubted(self):
+        node = self.fleet.first_node()
+        self.stage_conflict(node, ("--operator", node.operator("guest")), 1)
+        node.run("key", "revoke", "guest")
+        self.check_conflict_needs_a_look(node, "guest may no longer")
+
+    def test_a_conflict_that_could_be_an_old_version_is_doubted(self):
+        node = self.fleet.first_node()
+        self.stage_conflict(node, (), 2)
+        self.check_conflict_needs_a_look(node, "the agent chose")
+
+    def test_all_yaml_of_a_restricted_key_names_it(self):
+        node = self.fleet.first_node()
+        guest = ("--operator", node.operator("guest", "--namespace", "lab", *fleet.USER))
+        node.run(*guest, "apply", "-", stdin=TEXT)
+        for words in ("show", "lab/backup"), ("show", "lab/backup", "--json"), ("revert", "lab/backup", "1", "--print"):
+            with self.subTest(words):
+                self.assertIn("signed_by", node.run(*words).stdout)
 
     def test_printed_records_apply_when_posted_and_resolve_a_conflict(self):
         node = self.fleet.node("one")

@@ -222,6 +222,8 @@ int commands_revert(const struct command_line *line)
         struct definition printed;
         if (definition_decode(change->entry.envelope.body, &list.arena, &printed) == 0)
             exported_remember(&session.trust, &printed, &revert.origin.key);
+        revert.origin.is_unproven = false; // the warning is enough: the user has asked for an old version
+        exported_print_author(&session.trust, &revert.origin, &text);
         print_lines(buffer_view(&text));
         return COMMAND_DONE;
     }

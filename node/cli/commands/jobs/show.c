@@ -54,12 +54,24 @@ static void print_fitting(struct bytes line)
         print_lines(line);
 }
 
-static void print_definition(const struct definition *definition, const char *name)
+// Appends the doubts about `version`, which is the present or a conflicting one. Only the agent says what
+// conflicts, so a version that the present one may have replaced is unproven.
+static void add_author(const struct display *display, const struct trust_definition *version,
+                       struct buffer *yaml)
+{
+    const struct definition *job = &version->definition, *present = &display->view->signed_.definition;
+    struct gate_origin origin = gate_origin_of_job(display->trust, version);
+    origin.is_unproven = job->incarnation != present->incarnation || job->version != present->version;
+    exported_print_author(display->trust, &origin, yaml);
+}
+
+static void print_definition(const struct display *display, const struct trust_definition *version)
 {
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
-    struct print_text shown = print_format("%s", name);
+    struct print_text shown = print_format("%s", name_short_job(display->view->job));
     print_shorten_names(shown.text);
-    job_yaml_print_brief(definition, shown.text, &yaml);
+    job_yaml_print_brief(&version->definition, shown.text, &yaml);
+    add_author(display, version, &yaml);
     for (size_t at = 0, size; at < yaml.size; at += size) {
         const uint8_t *end = memchr(yaml.data + at, '\n', yaml.size - at);
         size = (size_t)(end - yaml.data) + 1 - at;
@@ -111,13 +123,14 @@ static void print_conflict(const struct display *display, const struct trust_def
     wrap_field("conflict  ", "%s also saved a version %llu (%s); it is not in effect:", other->signer,
                (unsigned long long)other->definition.version,
                time_of(display, stamp_wall_ms(other->definition.stamp)).text);
-    print_definition(&other->definition, name_short_job(display->view->job));
+    print_definition(display, other);
 }
 
-static json_t *definition_document(const struct trust_definition *signed_, const char *name)
+static json_t *definition_document(const struct display *display, const struct trust_definition *signed_)
 {
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
-    job_yaml_print(&signed_->definition, name, &yaml);
+    job_yaml_print(&signed_->definition, name_short_job(display->view->job), &yaml);
+    add_author(display, signed_, &yaml);
     return json_pack(
         "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
         document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
@@ -130,8 +143,7 @@ static int show_conflicts(const struct display *display, json_t *list)
     for (size_t i = 0; i < row->conflict_count; i++) {
         struct trust_definition other;
         RETURN_IF_ERROR(trust_open_definition(display->trust, display->view->job, row->conflicts[i], &other));
-        RESULT_ADD(list, definition_document(&other, name_short_job(display->view->job)),
-                   print_conflict(display, &other));
+        RESULT_ADD(list, definition_document(display, &other), print_conflict(display, &other));
         trust_close_definition(&other);
     }
     if (row->conflict_total > row->conflict_count)
@@ -159,7 +171,7 @@ static void print_stream(const struct display *display, const struct control_str
 static void print_job(const struct display *display)
 {
     const struct control_job *row = display->view->row;
-    print_definition(&display->view->signed_.definition, name_short_job(display->view->job));
+    print_definition(display, &display->view->signed_);
     printf("\n");
     print_owners(row);
     rollout_view_print(&row->rollout);
@@ -189,9 +201,8 @@ static int show_job(const struct display *display)
     const struct job_view *view = display->view;
     json_auto_t *object = reply_json(&view->reply, NULL), *pauses = json_array(), *conflicts = json_array();
     RESULT_ADD(object,
-               json_pack("{s:o, s:O, s:O}", "definition",
-                         definition_document(&view->signed_, name_short_job(view->job)), "pauses", pauses,
-                         "conflicts", conflicts),
+               json_pack("{s:o, s:O, s:O}", "definition", definition_document(display, &view->signed_),
+                         "pauses", pauses, "conflicts", conflicts),
                print_job(display));
     RETURN_IF_ERROR(show_pauses(display, pauses));
     RETURN_IF_ERROR(show_conflicts(display, conflicts));
