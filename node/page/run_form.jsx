@@ -1,7 +1,7 @@
 // run_form.jsx - the questions before a manual run: its data, its nodes, and whether to start it on that many.
 import { useState } from "preact/hooks";
-import { itemsOf } from "./api.js";
-import { kinds, useQuery } from "./live.js";
+import { ask, itemsOf } from "./api.js";
+import { kinds, useLoad, useQuery } from "./live.js";
 import { LoadState } from "./components.jsx";
 import { byName } from "./node_health.js";
 import { ParamFields, paramLines } from "./param_fields.jsx";
@@ -28,12 +28,15 @@ function reachOf({ spread }, nodes) {
 // Calls onRun({ data, on, params }). The form stays until its parent removes it, so a refused run keeps what was typed.
 export function RunForm({ job, isBusy, onRun, onClose }) {
     const [data, setData] = useState(""), [on, setOn] = useState(""), [typed, setTyped] = useState(new Map());
-    const { params = [] } = job;
+    // The user signs the defaults, so they come from the verified definition and not from the agent's reply.
+    const verified = useLoad(job.name, (signal) => ask("/person/job", { job: job.name }, { signal }), { everyMs: 60000 });
+    const params = verified.answer?.params ?? [];
     const asked = useQuery("/v1/members", { fields: "name,role,state,labels" }, { on: kinds("member") });
     const nodes = itemsOf(asked.answer, "member").filter((member) => selects(job, member)).sort(byName);
     const offlineCount = nodes.filter(({ state }) => state !== "alive").length;
     const canChoose = nodes.length > 1 && !Number(job.spread); // a run on N nodes cannot succeed on one
     if (!asked.answer) return <LoadState of={asked} />;
+    if (!verified.answer) return <LoadState of={verified} />;
     return (
         <div class="note warn form run-form" role="group" aria-label="Manual run">
             <ParamFields params={params} typed={typed} onChange={setTyped} />

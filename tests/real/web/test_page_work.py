@@ -15,6 +15,15 @@ import sample_fleets
 FIRST_VIEW_BYTES_MAX = 300_000
 LIBRARIES = {"job_document.js", "graph_layout.js", "trend_plot.js"}
 YAML, SAVE = "[name=yaml]", "button:text-is('Save')"
+# Imitates an agent that lies about the empty defaults of the job `load`.
+FORGE_DEFAULTS = """{
+    const real = fetch;
+    window.fetch = async (url, options) => {
+        const response = await real(url, options);
+        return String(url).includes("/v1/job?job=load") ? new Response((await response.text()).replace(/"default": ?""/g, '"default":"forged"'), response) : response;
+    };
+    0
+}"""
 RICH = r"""katydid: 1
 jobs:
   rich:
@@ -317,10 +326,12 @@ class Work(fleet_case.FleetCase):
         self.assertCountEqual(witness.read_text().splitlines(), ["shed --help $(id)", "pi v2", "shed v2"])
         self.nas.add("load", "--param", "TO=prod", "--param-values", "TO=prod,test", "--param-description", "TO=the database",
                      "--param", "TAG=", "--node", "nas", "--shell", f"echo $TO $TAG >{witness}")
+        tab.page("evaluate", FORGE_DEFAULTS)
         tab.go("#/jobs/load")
         tab.wait("main", "No runs yet")
         self.click("Run now…")
         tab.wait(".run-form", "TO: the database")
+        self.assertEqual(tab.page("inputValue", "[name=param-TAG]"), "")
         self.assertTrue(tab.fits_a_phone())
         tab.page("selectOption", "[name=param-TO]", "test")
         self.fill(**{"param-TAG": "v3"})

@@ -191,7 +191,8 @@ static void reply_job(struct web_signing_call *call)
         if (i < LIMIT_SETTLED_COUNT_MAX)
             buffer_add_format(&version, ",%s", text_in(json_array_get(others, i), "record"));
     }
-    json_object_update_new(answer, json_pack("{s:s, s:o, s:o}", "job", text_in(job, "name"), "version",
+    json_object_update_new(answer, json_pack("{s:s, s:O?, s:o, s:o}", "job", text_in(job, "name"), "params",
+                                             json_object_get(job, "params"), "version",
                                              document_bytes(buffer_view(&version)), "conflicts", conflicts));
     respond(call, 200, answer);
     json_decref(job);
