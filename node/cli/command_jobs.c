@@ -64,6 +64,7 @@ static const struct command_option HISTORY[] = {
     {"since", "TIME", .help = "all changes from this time on, like 7d"},
     {"by", "NAME", .help = "only the changes of this operator or key id"},
     {"limit", "N", .help = "show at most N changes", .default_text = "50"},
+    {"brief", NULL, .help = "with --json: cut long details and diffs, as the web page does"},
 };
 
 static const struct command_option REVERT[] = {

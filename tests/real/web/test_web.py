@@ -188,6 +188,15 @@ class Signing(fleet_case.FleetCase):
             with self.subTest(words):
                 self.assertIn("signed_by", node.run(*words).stdout)
 
+    def test_large_records_do_not_empty_the_history(self):
+        node = self.fleet.first_node()
+        for number in range(8):
+            node.add(f"big{number}", "--", "true", *8 * [3800 * "\x01"])
+        web = self.start_web(node)
+        rows = [row for row in web.ask("/person/history", {"limit": "50"})["done"]["changes"] if row["action"] == "add"]
+        self.assertEqual([len(row["diff"]) < 11_000 and "history --diff" in row["diff"] for row in rows], 8 * [True])
+        self.assertGreater(len(node.ask("history")["changes"][0]["diff"]), 100_000)
+
     def test_printed_records_apply_when_posted_and_resolve_a_conflict(self):
         node = self.fleet.node("one")
         node.init()

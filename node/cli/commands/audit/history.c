@@ -18,6 +18,9 @@
 enum { LIMIT_DEFAULT = 50, ROW_SPAN_MS = 60 * 1000 };
 enum { START_SPAN_MS = 2000 };      // between a definition and the request in its row
 enum { START_DISTANCE_MAX = 4000 }; // entries that are searched for the definitions of a request's job
+// With --brief, the details of all rows share this size in JSON, and so do their diffs. The whole must fit
+// HTTP_UNSENT_SIZE_MAX.
+enum { BRIEF_SIZE = 512 * 1024, BRIEF_TEXT_SIZE_MIN = 256 };
 
 struct root_change {    // an entry of the authority log
     size_t index;       // in that log
@@ -39,7 +42,7 @@ struct listing {
     size_t count; // of the rows
     json_t *rows;
     struct grid grid;
-    bool prints_diffs;
+    bool prints_diffs, is_brief;
 };
 
 static void listing_deinit(struct listing *listing)
@@ -98,22 +101,38 @@ static bool is_after_revocation(const struct listing *listing, const struct chan
     return false;
 }
 
+// Returns a row's detail or diff, whose size its signer chooses.
+static json_t *text_document(const struct listing *listing, struct bytes text)
+{
+    const size_t size_max = MAX_OF(BRIEF_SIZE / listing->limit, (uint32_t)BRIEF_TEXT_SIZE_MIN);
+    json_t *document = document_bytes(text);
+    for (size_t size = MIN_OF(text.size, size_max);
+         listing->is_brief && json_dumpb(document, NULL, 0, JSON_ENCODE_ANY) > size_max; size /= 2) {
+        AUTO_FREE char *cut =
+            print_new("%.*s\n(cut; `katydid history --diff` shows all)", (int)size, (const char *)text.data);
+        json_decref(document);
+        document = document_text(cut);
+    }
+    return document;
+}
+
 static json_t *row_document(const struct listing *listing, const struct change *change,
                             const struct change_text *text, const char *name)
 {
     const struct node_id *signer = &change->entry.envelope.signer;
     const struct hash *input = &change->entry.private_hash;
-    return json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:b, s:b}", "at",
-                     document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
-                     document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject,
-                     "version", text->version ? document_number(text->version) : json_null(), "record",
-                     hash_is_zero(&change->id.hash) ? json_null() : document_hex(&change->id, HASH_SIZE),
-                     "verified", change->is_verified, "second_hand",
-                     !change->is_verified && change->entry.class == AUDIT_SECOND_HAND, "detail",
-                     document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff),
-                     "arrived", document_time(change->arrived_ms), "input_hash",
-                     hash_is_zero(input) ? json_null() : document_hex(input, HASH_SIZE), "superseded",
-                     text->has_lost, "after_revocation", is_after_revocation(listing, change));
+    return json_pack(
+        "{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:b, s:b}", "at",
+        document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
+        document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject, "version",
+        text->version ? document_number(text->version) : json_null(), "record",
+        hash_is_zero(&change->id.hash) ? json_null() : document_hex(&change->id, HASH_SIZE), "verified",
+        change->is_verified, "second_hand", !change->is_verified && change->entry.class == AUDIT_SECOND_HAND,
+        "detail", text_document(listing, buffer_view(&text->detail)), "diff",
+        text->diff && text->diff[0] ? text_document(listing, bytes_of_text(text->diff)) : json_null(),
+        "arrived", document_time(change->arrived_ms), "input_hash",
+        hash_is_zero(input) ? json_null() : document_hex(input, HASH_SIZE), "superseded", text->has_lost,
+        "after_revocation", is_after_revocation(listing, change));
 }
 
 static void print_row(struct listing *listing, const struct change *change, const struct change_text *text,
@@ -422,7 +441,8 @@ int commands_history(const struct command_line *line)
                               .by = command_line_find(line, "by"),
                               .limit = command_line_has(line, "since") ? UINT32_MAX : LIMIT_DEFAULT,
                               .rows = json_array(),
-                              .prints_diffs = command_line_has(line, "diff")};
+                              .prints_diffs = command_line_has(line, "diff"),
+                              .is_brief = command_line_has(line, "brief")};
     grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
     if (line->argument_count)
         RETURN_IF_ERROR(job_view_name(line->arguments[0], job));

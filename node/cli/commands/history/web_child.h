@@ -7,8 +7,9 @@
 
 #include "proto/base/bytes.h"
 
-// Maximum bytes captured from each of stdout and stderr; the rest is dropped
-enum { WEB_CHILD_OUTPUT_MAX = 1024 * 1024 };
+// Maximum bytes captured from each of stdout and stderr; the rest is dropped. No key may be able to
+// cause that: a record of 64 KiB can take 1 MiB as YAML in JSON, and a diff has two.
+enum { WEB_CHILD_OUTPUT_MAX = 8 * 1024 * 1024 };
 
 struct web_child {
     // Called once from the loop after all handles are closed. The struct may then be freed or reused.

@@ -208,6 +208,7 @@ static void begin_job(struct web_signing_call *call)
 static void begin_history(struct web_signing_call *call)
 {
     struct words words = words_of(call, "history", "--json");
+    add_word(&words, "--brief");
     add_option(&words, "--limit", field(call, "limit"));
     if (field(call, "job"))
         add_word(&words, field(call, "job"));
