@@ -288,6 +288,52 @@ bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_
     return true;
 }
 
+static uint64_t read_varint(struct reader *reader)
+{
+    uint64_t value = 0;
+    for (unsigned shift = 0, byte = 0x80; byte & 0x80; shift += 7) {
+        byte = reader_u8(reader);
+        value |= shift < 64 ? (uint64_t)(byte & 0x7f) << shift : 0;
+    }
+    return value;
+}
+
+// Returns the last value of a varint field of a protobuf message, or 0. The other fields may hold anything.
+static uint64_t find_number(struct bytes body, uint64_t field)
+{
+    enum { VARINT = 0, FIXED_64 = 1, DELIMITED = 2 };
+    uint64_t found = 0;
+    for (struct reader reader = reader_of(body); reader_has_more(&reader);) {
+        const uint64_t tag = read_varint(&reader), type = tag & 7;
+        const uint64_t value = type == VARINT || type == DELIMITED ? read_varint(&reader)
+                               : type == FIXED_64                  ? 8
+                                                                   : 4;
+        if (type != VARINT)
+            (void)reader_bytes(&reader, (size_t)MIN_OF(value, (uint64_t)body.size + 1));
+        else if (tag >> 3 == field)
+            found = value;
+    }
+    return found;
+}
+
+bool audit_entry_read_opaque(struct bytes record, struct audit_entry *ret)
+{
+    static const uint8_t TIME_FIELDS[] = {
+        [ENVELOPE_INVITE] = 9, [ENVELOPE_NODE] = 200,      [ENVELOPE_DEFINITION] = 5, [ENVELOPE_PAUSE] = 4,
+        [ENVELOPE_DELETE] = 4, [ENVELOPE_RUN_REQUEST] = 9, [ENVELOPE_SECRET] = 5};
+    struct audit_entry entry = {.class = AUDIT_COMMANDS};
+    if (envelope_parse(record, &entry.envelope) || entry.envelope.kind >= COUNT_OF(TIME_FIELDS) ||
+        !TIME_FIELDS[entry.envelope.kind])
+        return false;
+    const uint64_t time = find_number(entry.envelope.body, TIME_FIELDS[entry.envelope.kind]);
+    entry.stamp = entry.envelope.kind > ENVELOPE_NODE
+                      ? time
+                      : stamp_of_wall_ms((int64_t)MIN_OF(time, (uint64_t)LIMIT_WALL_MS_MAX));
+    entry.key = key_of(&entry, entry.envelope.body);
+    *ret = entry;
+    return true;
+}
+
 void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scratch)
 {
     entry->class = AUDIT_SECOND_HAND;

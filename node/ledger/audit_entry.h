@@ -62,6 +62,9 @@ struct audit_entry {
 // `record`, or into the empty buffer `scratch` if it is redacted. A record so full that its entry would not
 // fit stays whole.
 bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_entry *ret) WARN_UNUSED;
+// Reads the envelope, stamp and key of an entry that audit_entry_read() refuses. Another version may have
+// accepted and run it, because decoders skip the fields that they do not know.
+bool audit_entry_read_opaque(struct bytes record, struct audit_entry *ret) WARN_UNUSED;
 // Turns the redacted entry that audit_entry_read() has left in `scratch` into one of AUDIT_SECOND_HAND.
 void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scratch);
 bool audit_entry_is_redacted(const struct audit_entry *entry);

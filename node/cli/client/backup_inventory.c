@@ -7,11 +7,14 @@ bool inventory_admits(struct bytes record, int outcome)
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
     struct table_record_fields fields;
-    if (outcome != TABLE_OUT_OF_SCOPE || envelope_parse(record, &envelope) ||
-        table_record_read(&envelope, &arena, &fields))
+    if ((outcome != TABLE_OUT_OF_SCOPE && outcome != TABLE_MALFORMED) || envelope_parse(record, &envelope))
         return outcome == 0 || outcome == TABLE_SUPERSEDED;
-    print_notice("leaving out a record of %s/%s: %s", fields.namespace_name, fields.name,
-                 table_outcome_text(outcome));
+    if (table_record_read(&envelope, &arena, &fields))
+        print_notice("leaving out a record of key %s that this version cannot read",
+                     print_hex(&envelope.signer, 4).text);
+    else
+        print_notice("leaving out a record of %s/%s: %s", fields.namespace_name, fields.name,
+                     table_outcome_text(outcome));
     return true;
 }
 

@@ -13,8 +13,8 @@ struct inventory {
     size_t history;   // number of history records
 };
 
-// Returns false if `outcome`, of table_add() for the record, discredits its source. A genuine record that its
-// signer was not permitted does not, because 1.1.0 has stored such ones; this names it on stderr.
+// Returns false if `outcome`, of table_add() for the record, discredits its source. A record that is
+// malformed or not permitted does not, because 1.1.0 has stored such ones; this names it on stderr.
 bool inventory_admits(struct bytes record, int outcome);
 // Counts the jobs and operators. The caller fills in the other fields.
 void inventory_count(struct inventory *inventory, const struct authority_log *log, const struct table *table);

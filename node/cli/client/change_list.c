@@ -66,18 +66,46 @@ static int compare(struct place a, struct place b)
     return memcmp(&a.key, &b.key, sizeof a.key);
 }
 
+// Adds a gap for an entry that this version cannot read, and prints its legible text. That is done for the
+// newest one of each signer.
+static void note_opaque(struct change_list *list, const struct change *change)
+{
+    enum { TEXT_SIZE_MAX = 1000 };
+    const struct envelope *envelope = &change->entry.envelope;
+    const struct audit_gap gap = {
+        envelope->signer, CHANGE_LIST_OPAQUE,
+        audit_key_at(change->arrived_ms ? stamp_of_wall_ms(change->arrived_ms) : change->entry.stamp)};
+    for (size_t at = 0; at < list->gaps.size; at += sizeof gap)
+        if (memcmp(list->gaps.data + at, &gap, offsetof(struct audit_gap, last)) == 0)
+            return;
+    buffer_add(&list->gaps, &gap, sizeof gap);
+    char text[TEXT_SIZE_MAX + 1] = "";
+    for (size_t at = 0, size = 0; at < envelope->body.size && size < TEXT_SIZE_MAX; at++) {
+        const bool is_legible = envelope->body.data[at] > ' ' && envelope->body.data[at] <= '~';
+        if (is_legible || (size && text[size - 1] != ' '))
+            text[size++] = is_legible ? (char)envelope->body.data[at] : ' ';
+    }
+    print_notice("leaving out records of %s that this version cannot read, but an older or newer one may "
+                 "have run; the last contains: %s",
+                 change_signer_name(&list->session->trust, &envelope->signer).text, text);
+}
+
 static int add(struct change_list *list, const struct control_reply *reply, struct place *ret_place)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     const struct authority_log *log = &list->session->trust.log;
     struct change read = {0};
     const bool has_time = reply->kind == CONTROL_REPLY_LOG;
-    if (!audit_entry_read(has_time ? reply->is.log.data : reply->is.record, &scratch, &read.entry))
+    const struct bytes record = has_time ? reply->is.log.data : reply->is.record;
+    const bool is_opaque = !audit_entry_read(record, &scratch, &read.entry);
+    if (is_opaque && !audit_entry_read_opaque(record, &read.entry))
         return print_failure("the history has a record that this version cannot read; upgrade katydid");
     if (list->is_by_arrival) // an agent of 1.1.0 sends no time
         read.arrived_ms = has_time ? reply->is.log.at_ms : stamp_wall_ms(read.entry.stamp);
     *ret_place = place_of(&read);
-    if (list->is_wanted && !list->is_wanted(list->context, &read))
+    if (is_opaque)
+        note_opaque(list, &read);
+    if (is_opaque || (list->is_wanted && !list->is_wanted(list->context, &read)))
         return COMMAND_DONE;
     struct change *change = memcpy(arena_alloc(&list->arena, 1, sizeof read), &read, sizeof read);
     struct audit_entry *entry = &change->entry;

@@ -8,6 +8,8 @@
 #include "node/cli/output/print.h"
 #include "node/ledger/audit_entry.h"
 
+enum { CHANGE_LIST_OPAQUE = AUDIT_CLASS_COUNT }; // the class of a gap for entries that cannot be read
+
 struct change {
     struct audit_entry entry;
     struct record_id id; // zero if the entry is redacted

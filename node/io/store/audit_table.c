@@ -187,7 +187,8 @@ static int add_copy(struct database *database, const struct effect_write *write)
     int64_t is_kept = 0;
     bool is_known = false;
     int outcome = database_number(database, "SELECT 1" KEPT, NULL, &is_kept);
-    if (!is_kept || !audit_entry_read(write->envelope, &scratch, &entry))
+    if (!is_kept || !(audit_entry_read(write->envelope, &scratch, &entry) ||
+                      audit_entry_read_opaque(write->envelope, &entry)))
         return outcome;
     if (audit_entry_is_redacted(&entry)) {
         audit_entry_mark_second_hand(&entry, &scratch);

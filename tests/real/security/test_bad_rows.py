@@ -5,10 +5,32 @@ import fleet
 import fleet_case
 import needs
 import released
+import test_history_forgery as forgery
 
 
 @needs.attacker
 class BadRows(fleet_case.FleetCase):
+    sign, put, define = (getattr(forgery.Forgery, name) for name in ("sign", "put", "define"))
+
+    def test_records_that_only_1_1_can_read_are_a_gap(self):
+        needs.module("nacl").check()
+        self.node = old = self.fleet.first_node(binary=released.binary("1.1.0"))
+        new = self.fleet.join("new", old, binary=fleet.BINARY)
+        self.key_file, self.stamp = old.operator("guest", "--namespace", "main"), 0
+        old.add("before", "--", "true")
+        for n in range(4):  # more than a page
+            self.define(b"odd%d" % n, {9: old.status()["authority_number"], 31: b"hidden command #" + bytes(n + 65 for _ in range(30000)),
+                                       1270: forgery.encode({1: b"not a name"})})
+        old.add("after", "--", "true")
+        old.binary = fleet.BINARY  # only the command line
+        self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
+        self.assertIn("cannot read", old.run("backup", self.fleet.path("backup")).stderr)
+        for node in old, new:
+            answer = fleet.wait_until(lambda: (found := node.ask("history"))["gaps"] and found, 60, "the gap is shown")
+            self.assertEqual([(gap["by"], gap["what"]) for gap in answer["gaps"]], [("guest", "unreadable records")])
+            self.assertEqual([row["subject"] for row in answer["changes"] if row["action"] == "add"], ["after", "before"])
+            self.assertIn("hidden command", node.run("history").stderr)
+
     def test_rows_are_skipped_and_end_with_the_upgrade(self):
         node = self.fleet.first_node(binary=released.binary("1.1.0"))
         key, path = node.operator("guest", "--namespace", "lab", *fleet.USER), self.fleet.path("record")

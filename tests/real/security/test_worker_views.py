@@ -119,7 +119,7 @@ class WorkerViews(fleet_case.FleetCase):
     def test_a_join_by_window_brings_no_failure_to_its_worker(self):
         peer = self.fleet.first_node("peer")
         spy = self.fleet.join("spy", peer, "--worker")
-        peer.add("a", "--node", "peer", "--daily", "01:00", "--shell", 'echo "v=hidden-value-x" >>$KATYDID_OUTPUT; exit 1')
+        peer.add("a", "--node", "peer", "--daily", "01:00", "--shell", 'echo "v=hidden-data-x" >>$KATYDID_OUTPUT; exit 1')
         peer.add("b", "--node", "peer", "--daily", "02:00", "--shell", 'echo "v=hidden-control-x" >>$KATYDID_OUTPUT')
         peer.add("join", "--node", "spy", "--after", "a", "--after", "b", "--window", "00:00", "--", "true")
         fleet.wait_until(lambda: spy.run("show", "join", status=None).returncode == 0, 60, "the worker has the job")

@@ -383,13 +383,14 @@ static int list_changes(struct listing *listing)
 
 static json_t *report_gaps(const struct listing *listing)
 {
-    static const char *const CLASSES[AUDIT_CLASS_COUNT] = {
+    static const char *const CLASSES[CHANGE_LIST_OPAQUE + 1] = {
         "changes",
         "commands",
         "runs and batches",
         "secrets and commands with input",
         "secrets and commands with input that other peers report",
-        "events"};
+        "events",
+        "unreadable records"};
     json_t *gaps = json_array();
     for (struct reader list = reader_of(buffer_view(&listing->list.gaps)); reader_has_more(&list);) {
         struct audit_gap gap;
@@ -398,7 +399,7 @@ static json_t *report_gaps(const struct listing *listing)
         const bool is_loss = node_id_is_zero(&gap.signer);
         const struct print_text signer = change_signer_name(&listing->list.session->trust, &gap.signer);
         const char *name = is_loss ? NULL : signer.text,
-                   *what = is_loss ? "anything" : CLASSES[gap.class % AUDIT_CLASS_COUNT];
+                   *what = is_loss ? "anything" : CLASSES[gap.class % COUNT_OF(CLASSES)];
         if (until_ms < listing->since_ms || (is_loss && until_ms < clock_wall_ms() - AUDIT_KEEP_MS))
             continue;
         json_array_append_new(
@@ -408,7 +409,7 @@ static json_t *report_gaps(const struct listing *listing)
                 "this node lost data, became a worker or was restored; changes up to %s may be missing, "
                 "unless another peer had them",
                 time_of(until_ms).text);
-        else
+        else if (gap.class != CHANGE_LIST_OPAQUE) // the list has named those
             print_notice(
                 "this node had no space to keep %s's %s up to %s; a peer with a larger disk may have them",
                 name, what, time_of(until_ms).text);

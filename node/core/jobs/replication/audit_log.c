@@ -223,7 +223,8 @@ static void add_entry(struct audit_log *log, struct bytes record, uint64_t arriv
     struct self *self = log->net->self;
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
-    const bool is_read = audit_entry_read(record, &scratch, &entry);
+    const bool is_read =
+        audit_entry_read(record, &scratch, &entry) || audit_entry_read_opaque(record, &entry);
     if (is_read && !authority_log_find_key(&self->authority, &entry.envelope.signer))
         log->unverified = log->partner;
     if (is_read && audit_entry_verify(&entry, &self->authority))
