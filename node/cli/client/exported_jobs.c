@@ -43,14 +43,15 @@ static struct print_text id_of(const struct node_id *author)
 
 void exported_print_author(const struct trust *trust, const struct gate_origin *origin, struct buffer *yaml)
 {
+    const bool is_unproven = origin->is_unproven || origin->is_outdated;
     const char *doubt = origin->is_denied                                    ? "may no longer define it"
                         : share_key_is_restricted(&trust->log, &origin->key) ? "is restricted"
-                        : origin->is_unproven                                ? "may have signed it long ago"
+                        : is_unproven                                        ? "may have signed it long ago"
                                                                              : NULL;
     if (doubt)
         buffer_add_format(
             yaml, "    signed_by: \"%s%s\" # %s %s; delete this line once you have checked the job%s\n",
-            origin->is_unproven ? UNPROVEN : "", id_of(&origin->key).text, origin->author, doubt,
+            is_unproven ? UNPROVEN : "", id_of(&origin->key).text, origin->author, doubt,
             origin->attached.size_bytes ? " and its attached files" : "");
 }
 

@@ -332,6 +332,7 @@ class Gate(fleet_case.FleetCase):
         accept = self.refused("second", "set", "job", "--note", "x")
         self.refused("second", "hook", "add", "job")
         self.refused("first", "revert", "job")
+        self.assertIn('signed_by: "unproven:', node.run("export", "job").stdout)
         self.refused("second", "apply", "-", "--replaces", node.ask("show", "job")["definition"]["record"],
                      stdin=node.run("export", "job").stdout.replace("1h", "2h"))
         self.refused("false", "set", "gone", "--note", "x")

@@ -61,6 +61,7 @@ static void add_author(const struct display *display, const struct trust_definit
 {
     const struct definition *job = &version->definition, *present = &display->view->signed_.definition;
     struct gate_origin origin = gate_origin_of_job(display->trust, version);
+    origin.is_outdated &= version == &display->view->signed_; // a conflict has lost to a later stamp
     origin.is_unproven = job->incarnation != present->incarnation || job->version != present->version;
     exported_print_author(display->trust, &origin, yaml);
 }
