@@ -31,6 +31,13 @@ class BadRows(fleet_case.FleetCase):
             self.assertEqual([row["subject"] for row in answer["changes"] if row["action"] == "add"], ["after", "before"])
             self.assertIn("hidden command", node.run("history").stderr)
 
+    def test_a_foreign_step_vetoes_no_variable_while_a_peer_is_old(self):
+        old = self.fleet.first_node(binary=released.binary("1.1.0"))
+        new = self.fleet.join("new", old, binary=fleet.BINARY)
+        new.add("deploy", "--", "true")
+        new.add("lab/x", "--operator", new.operator("guest", "--namespace", "lab"), "--after", "main/*y", "--", "true")
+        new.run("run", "deploy", "--env", "A=b", "--wait")
+
     def test_rows_are_skipped_and_end_with_the_upgrade(self):
         node = self.fleet.first_node(binary=released.binary("1.1.0"))
         key, path = node.operator("guest", "--namespace", "lab", *fleet.USER), self.fleet.path("record")

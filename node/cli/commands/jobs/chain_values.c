@@ -249,7 +249,9 @@ int chain_values_for_run(struct session *session, struct arena *arena, struct ru
     if (declared_count < chain.set.count)
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, request->namespace_name,
                                    session->view.signed_.definition.user));
-    const bool is_alone = chain.step_count == 1 && !session->client.is_own_only;
+    bool is_alone = !session->client.is_own_only;
+    for (size_t i = 1; i < chain.step_count; i++) // a foreign step gets no undeclared variable anyway
+        is_alone &= chain.jobs[i].is_foreign;
     if (is_alone && !declared_count && !command_line_has(session->signer.line, "from"))
         return COMMAND_DONE;
     request->variable_count = 0;
