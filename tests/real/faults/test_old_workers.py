@@ -35,6 +35,14 @@ class OldWorkers(fleet_case.FleetCase):
         heal()
         self.await_state(accuser, suspect, "alive")
 
+    @released.may_join
+    def test_a_worker_with_the_whole_table_takes_no_secret_and_no_label(self):
+        first = self.fleet.first_node()
+        self.fleet.join("old", first, binary=released.binary("1.0.0"))
+        worker = self.fleet.join("w", first, "--worker")
+        for command in ("secret", "set", "s", "--node", "w"), ("label", "w", "a=b"):
+            self.assertIn("only from a peer", " ".join(worker.run(*command, stdin="value", status=fleet.FAILED).stderr.split()))
+
 
 if __name__ == "__main__":
     fleet_case.main()

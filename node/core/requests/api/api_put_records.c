@@ -101,9 +101,9 @@ static bool needs_whole_table(const struct api *api, struct bytes record)
            (!row || !row->active || row->is_withdrawn);
 }
 
-// Returns true if the record brings a command that may run on this node, or replaces one. A peer must log
-// that first: the command could erase the worker's audit queue (ingest/audit_queue.h), which holds no
-// definitions.
+// Returns true if the record brings or replaces a command, secret or label that may be this node's. A peer
+// must log that first: the command could erase the worker's audit queue (ingest/audit_queue.h), which holds
+// none of these.
 static bool brings_own_command(const struct api *api, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -114,6 +114,8 @@ static bool brings_own_command(const struct api *api, struct bytes record)
     struct parameter_set set;
     if (!own || envelope_parse(record, &envelope))
         return false;
+    if (envelope.kind == ENVELOPE_SECRET || envelope.kind == ENVELOPE_NODE)
+        return !is_revocation(record);
     if (envelope.kind == ENVELOPE_DEFINITION && !definition_decode(envelope.body, &arena, &definition)) {
         const struct table_job *row =
             table_find_job(&api->self->table, definition.namespace_name, definition.name);
@@ -136,7 +138,8 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
     if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
         return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
     if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
-        return "a worker keeps no history of changes, so it takes its jobs, arguments and variables only "
+        return "a worker keeps no history of changes, so it takes its jobs, secrets, arguments and variables "
+               "only "
                "from a peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
