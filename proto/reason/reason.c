@@ -32,15 +32,13 @@ static const struct rows {
 };
 
 static const struct {
-    uint16_t offset;
-    uint8_t class;
+    unsigned offset : 24, class : 8;
 } INDEX[REASON_CODE_COUNT] = {
 #define ROW(name, class, template)                                                                           \
     [REASON_##name] = {offsetof(struct rows, row_##name), REASON_CLASS_##class},
     REASON_TABLE(ROW)
 #undef ROW
 };
-static_assert(sizeof ROWS <= UINT16_MAX, "offsets must fit in 16 bits");
 
 static const char *name_of(enum reason_code code)
 {
@@ -199,7 +197,7 @@ struct reason_command reason_command(const char *packed, const char *job)
     const char *mark = "^";
     for (const char *at = packed; at && (at = strchr(at, CLAUSE_START)); at++) {
         const char *found = strpbrk(template_of(reason_code(at)), "^@");
-        mark = found ? found : mark;
+        mark = found && reason_class(at) != REASON_CLASS_ADVICE ? found : mark;
     }
     struct reason_command command = {.is_remote = *mark++ == '@'};
     const char *variable = mark + strcspn(mark, "`{J"), *rest = variable + strcspn(variable, "` ");
@@ -311,6 +309,7 @@ struct rendering {
     const struct reason_clock *clock;
     unsigned depth;
     bool omits_advice;
+    bool is_command; // only the command after the `^` is rendered
 };
 
 static void render(struct rendering *rendering, const char *packed);
@@ -353,8 +352,10 @@ static void render_clause(struct rendering *rendering, const char *clause)
     bool is_in_command = false;
     if (reason_code(clause) == REASON_UNKNOWN)
         buffer_add_text(&rendering->out, reason_name(clause).text);
+    if (rendering->is_command)
+        at = strchr(at, '^') + 1;
     for (; *at && !(*at == '|' && rendering->omits_advice); at++) {
-        if (strchr("^@", *at) && !strchr(at, '`'))
+        if (rendering->is_command ? *at == '`' : strchr("^@", *at) && !strchr(at, '`'))
             break;
         if (*at == '`')
             is_in_command = !is_in_command && strncmp(at + strspn(at, "`^@"), "katydid ", 8) == 0;
@@ -423,6 +424,12 @@ struct reason_text reason_text_local(const char *packed, const struct reason_clo
 struct reason_text reason_text_brief(const char *packed, const struct reason_clock *clock)
 {
     return render_text((struct rendering){.clock = clock, .omits_advice = true}, packed);
+}
+
+struct reason_text reason_advice_command(const char *packed)
+{
+    assert(reason_class(packed) == REASON_CLASS_ADVICE && strchr(template_of(reason_code(packed)), '^'));
+    return render_text((struct rendering){.is_command = true}, packed);
 }
 
 struct reason_text reason_text(const char *packed)

@@ -24,6 +24,7 @@
 // The templates are the only source of advice for a code. A `^` precedes the command that is safe to paste,
 // or an `@` if it must run on the node concerned. Between backticks it is part of the sentence; otherwise it
 // ends the template and is not rendered. Its only variable is the job: JOB, or an argument that names it.
+// The rows of reason_table_advice.h are the exception, because no other node chooses their arguments.
 #ifndef PROTO_REASON_REASON_H
 #define PROTO_REASON_REASON_H
 
@@ -93,6 +94,8 @@ struct reason_command {
 // Returns the command of the last, and so most specific, clause that has one. It contains `job` but no
 // argument of the reason, which another node may have written.
 struct reason_command reason_command(const char *packed, const char *job);
+// Returns the command of a code of class ADVICE, with its arguments. The caller must have made the reason.
+struct reason_text reason_advice_command(const char *packed);
 
 // ---- output ----
 
@@ -104,6 +107,8 @@ struct reason_clock { // A callback that appends a time to `out` in the format t
 // Render a reason as English text. Times are RFC 3339 in UTC unless `clock` is given.
 struct reason_text reason_text(const char *packed);
 struct reason_text reason_text_local(const char *packed, const struct reason_clock *clock);
+// The text of a code of class ADVICE, as in reason_advice(REASON_ADVICE_UNDRAIN, node).
+#define reason_advice(...) (reason_text(reason_make(__VA_ARGS__).packed).text)
 // Like reason_text_local(), but omits the part of the text that advises what to do next. For callers that
 // give that advice themselves.
 struct reason_text reason_text_brief(const char *packed, const struct reason_clock *clock);

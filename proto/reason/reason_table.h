@@ -5,6 +5,7 @@
 #ifndef PROTO_REASON_REASON_TABLE_H
 #define PROTO_REASON_REASON_TABLE_H
 
+#include "proto/reason/reason_table_advice.h"
 #include "proto/reason/reason_table_job.h"
 #include "proto/reason/reason_table_log.h"
 #include "proto/reason/reason_table_runner.h"
@@ -26,8 +27,10 @@ enum reason_class {
     REASON_CLASS_DENIED,  // a problem with the job that causes its due times to be recorded as denied
     // The node lacks something that an operator can supply, so a start may wait for it
     REASON_CLASS_OBSTACLE,
+    REASON_CLASS_ADVICE, // made and printed by the command line
 };
 
-#define REASON_TABLE(ROW) REASON_TABLE_JOB(ROW) REASON_TABLE_RUNNER(ROW) REASON_TABLE_LOG(ROW)
+#define REASON_TABLE(ROW)                                                                                    \
+    REASON_TABLE_JOB(ROW) REASON_TABLE_RUNNER(ROW) REASON_TABLE_LOG(ROW) REASON_TABLE_ADVICE(ROW)
 
 #endif

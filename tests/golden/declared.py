@@ -51,7 +51,7 @@ def numbers():
         for message, body in re.findall(r"^message (\w+)(.*?)(?=^message|\Z)", text, re.M | re.S):
             for kind, field, number in re.findall(r"((?:repeated )?[\w.]+) (\w+) = (\d+)", body):
                 yield f"field {stem}.{message}.{names.get(f'{message}.{field}', field)} {number} {kind}"
-    for code, template in re.findall(r"ROW\((\w+),(.*?)(?=ROW\(|\Z)", source("proto/reason/reason_table_*.h"), re.S):
+    for code, template in re.findall(r"ROW\((\w+),(.*?)(?=ROW\(|\Z)", source(*(f"proto/reason/reason_table_{part}.h" for part in ("job", "log", "runner"))), re.S):
         yield f"reason {code}"
         arguments = dict.fromkeys(re.findall(r"\{([\w:]+)\}", re.sub(r'"\s*\\\s*"', "", template)))
         yield from (f"reason {code} {index} {argument}" for index, argument in enumerate(arguments))

@@ -43,9 +43,9 @@ char *chain_text_summary(const struct chain_view *view)
     const struct control_run *chain = &view->chain;
     struct print_text advice = {""};
     if (chain->has_run && chain->status && chain_view_can_continue(view))
-        advice = print_format("; `katydid retry %s` continues it", chain_text_id(view).text);
+        advice = print_format("; %s", reason_advice(REASON_ADVICE_CONTINUE_CHAIN, chain_text_id(view).text));
     else if (chain->has_run && chain->status != LEDGER_OK)
-        advice = print_format("; see `katydid runs %s --chain`", chain_text_id(view).text);
+        advice = print_format("; %s", reason_advice(REASON_ADVICE_SEE_CHAIN, chain_text_id(view).text));
     return print_new("%s: %s%s%s%s", chain_text_name(view).text, chain_text_state(chain),
                      chain->reason[0] ? ": " : "", reason_text(chain->reason).text, advice.text);
 }

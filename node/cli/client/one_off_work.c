@@ -196,9 +196,10 @@ static void print_item(const struct one_off_item *item)
     for (size_t i = 0; i < COUNT_OF(counts); i++)
         if (counts[i])
             text = print_format("%s, %u %s", text.text, counts[i], WORDS[i]);
-    AUTO_FREE char *line = print_new(
-        "%s; `katydid %s %s%s`", text.text, item->is_batch ? "batches" : "runs", name_short_job(item->name),
-        item->is_batch && (item->failed_count || item->unrun_count) ? " --failed" : "");
+    const enum reason_code advice = !item->is_batch                           ? REASON_ADVICE_SEE_EXEC
+                                    : item->failed_count || item->unrun_count ? REASON_ADVICE_SEE_FAILED_TASKS
+                                                                              : REASON_ADVICE_SEE_BATCH;
+    AUTO_FREE char *line = print_new("%s; %s", text.text, reason_advice(advice, name_short_job(item->name)));
     wrap_line(item->is_batch ? "  batch      " : "  exec       ", line, 13);
 }
 
@@ -209,12 +210,13 @@ void one_off_print(const struct one_off_work *work)
     for (size_t i = 0; i < MIN_OF(work->count, (size_t)PRINTED_COUNT_MAX); i++)
         print_item(&work->items[i]);
     if (work->count > PRINTED_COUNT_MAX)
-        print_line("  and %zu more; `katydid status --json` lists all", work->count - PRINTED_COUNT_MAX);
+        print_line("  and %zu more; %s", work->count - PRINTED_COUNT_MAX,
+                   reason_advice(REASON_ADVICE_SEE_ALL_ONE_OFF));
     if (work->unchecked_count)
-        print_line("  one-off    %zu not checked in time; see `katydid batches` and `katydid runs --failed`",
-                   work->unchecked_count);
+        print_line("  one-off    %zu not checked in time; %s", work->unchecked_count,
+                   reason_advice(REASON_ADVICE_SEE_ONE_OFF));
     if (!work->is_listed)
-        print_line("  one-off    not checked; see `katydid batches` and `katydid runs --failed`");
+        print_line("  one-off    not checked; %s", reason_advice(REASON_ADVICE_SEE_ONE_OFF));
 }
 
 json_t *one_off_document(const struct one_off_work *work)

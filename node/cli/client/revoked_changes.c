@@ -201,10 +201,13 @@ void revoked_changes_notice_job(struct session *session, const struct definition
         session->has_noticed_doubt = notice_selected(session, job);
 }
 
-struct print_text revoked_changes_remedy(const struct directory_node *node)
+struct reason revoked_changes_advice(const struct directory_node *node)
 {
-    struct print_text remedy;
-    snprintf(remedy.text, sizeof remedy.text, "katydid role %.32s %s",
-             print_hex(&node->id, sizeof node->id).text, node->is_worker ? "worker" : "peer");
-    return remedy;
+    return reason_make(REASON_ADVICE_ACCEPT_NODE, print_hex(&node->id, sizeof node->id).text,
+                       node->is_worker ? "worker" : "peer");
+}
+
+struct reason_text revoked_changes_remedy(const struct directory_node *node)
+{
+    return reason_advice_command(revoked_changes_advice(node).packed);
 }

@@ -10,6 +10,7 @@
 
 #include "node/cli/client/session.h"
 #include "node/cli/output/print.h"
+#include "proto/reason/reason.h"
 
 struct revoked_changes { // borrows from the node, and must not be copied
     struct directory_node
@@ -35,6 +36,7 @@ int revoked_changes_check_work(struct session *session, const struct definition 
 // The same for a job, whose nodes change anyway. It only prints a notice, once for each session.
 void revoked_changes_notice_job(struct session *session, const struct definition *job);
 // Returns the command that accepts the node as it is.
-struct print_text revoked_changes_remedy(const struct directory_node *node);
+struct reason_text revoked_changes_remedy(const struct directory_node *node);
+struct reason revoked_changes_advice(const struct directory_node *node); // its row in the reason table
 
 #endif

@@ -136,7 +136,7 @@ static void advise(struct doctor_context *doctor, const struct job_facts *facts,
 {
     const char *channel = definition_channel_name(facts->job);
     if (channel)
-        report_command(&doctor->report, "katydid notify test %s", channel);
+        report_advise(&doctor->report, REASON_ADVICE_TEST_CHANNEL, channel);
     else if (row->output_bytes && !row->task_count)
         facts_advise_logs(doctor, row);
     else

@@ -43,21 +43,16 @@ void host_check_absent(struct doctor_context *doctor)
 {
     const struct manager *service = find_service(doctor);
     struct report *report = &doctor->report;
-    if (service) {
-        report_add(report, &AGENT,
-                   "the agent is not running, so no jobs start on this node; see `%s` for the cause",
-                   service->log);
-        report_command(report, "%s", service->start);
-    } else {
-        report_add(report, &AGENT, "the agent is not running, so no jobs start on this node");
-        report_command(report, "katydid agent");
-    }
+    report_add(report, &AGENT, "the agent is not running, so no jobs start on this node");
+    if (service)
+        report_advise(report, REASON_ADVICE_START_SERVICE, service->log, service->start);
+    else
+        report_advise(report, REASON_ADVICE_START_AGENT);
     if (!is_port_in_use(SOCK_STREAM) && !is_port_in_use(SOCK_DGRAM))
         return;
     report_add(report, &(struct report_finding){.kind = "port"},
-               "another program is using port %d, the agent's default; free it or use --listen",
-               SOCKET_PORT_DEFAULT);
-    report_command(report, "ss -lntup sport = :%d", SOCKET_PORT_DEFAULT);
+               "another program is using port %d, the agent's default", SOCKET_PORT_DEFAULT);
+    report_advise(report, REASON_ADVICE_FREE_PORT, SOCKET_PORT_DEFAULT);
 }
 
 // The agent's two processes. A pid is 0 if unknown.
@@ -105,7 +100,7 @@ bool host_check_stopped(struct doctor_context *doctor)
         return false;
     report_add(&doctor->report, &AGENT,
                "the agent was stopped by a signal (such as Ctrl-Z), so no jobs start on this node");
-    report_command(&doctor->report, "kill -CONT%s", stopped.text);
+    report_advise(&doctor->report, REASON_ADVICE_CONTINUE_AGENT, stopped.text + 1);
     return true;
 }
 
@@ -122,9 +117,9 @@ void host_check_hung(struct doctor_context *doctor)
     else
         report_add(&doctor->report, &AGENT, "the agent is running but returned an error: %s", error);
     if (service)
-        report_command(&doctor->report, "%s", service->log);
+        report_advise(&doctor->report, REASON_ADVICE_USE_SERVICE, service->log);
     else
-        report_command(&doctor->report, "ps -o pid,stat,wchan,args -p %ld --ppid %ld", runner, runner);
+        report_advise(&doctor->report, REASON_ADVICE_SEE_PROCESSES, runner);
 }
 
 // ---- the machine ----
@@ -138,7 +133,8 @@ static const char *store_path(struct doctor_context *doctor)
 void host_check_advise_disk(struct doctor_context *doctor)
 {
     if (!doctor->client.is_elsewhere)
-        report_command(&doctor->report, "df -h %s", arena_text_quote(&doctor->arena, store_path(doctor)));
+        report_advise(&doctor->report, REASON_ADVICE_SEE_DISK,
+                      arena_text_quote(&doctor->arena, store_path(doctor)));
 }
 
 void host_check_disk(struct doctor_context *doctor)
@@ -151,9 +147,8 @@ void host_check_disk(struct doctor_context *doctor)
     const uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     const struct report_finding finding = {.kind = "disk", .needs_action = true};
     if (disk.f_flag & ST_RDONLY) {
-        report_add(&doctor->report, &finding,
-                   "the disk of this node is read-only; the kernel may have remounted it after I/O errors");
-        report_command(&doctor->report, "dmesg");
+        report_add(&doctor->report, &finding, "the disk of this node is read-only");
+        report_advise(&doctor->report, REASON_ADVICE_SEE_KERNEL_LOG);
     } else if (free_bytes < FREE_BYTES_MIN && disk.f_bavail < disk.f_blocks / FREE_SHARE_MIN) {
         report_add(&doctor->report, &finding,
                    "the disk of this node has %s left; a node with a full disk accepts no work",
@@ -170,16 +165,15 @@ void host_check_boot(struct doctor_context *doctor)
     const struct report_finding finding = {.kind = "boot"};
     if (service && service->linger && !file_exists(AT_FDCWD, service->linger)) {
         report_add(&doctor->report, &finding, "the agent runs only while you are logged in");
-        report_command(&doctor->report, "sudo loginctl enable-linger $USER");
+        report_advise(&doctor->report, REASON_ADVICE_LINGER);
     } else if (service && file_exists(AT_FDCWD, service->boot_link)) {
         report_ok(&doctor->report, "starts at boot");
     } else if (service) {
         report_add(&doctor->report, &finding, "the agent will not start at boot: its service is disabled");
-        report_command(&doctor->report, "%s", service->enable);
+        report_advise(&doctor->report, REASON_ADVICE_USE_SERVICE, service->enable);
     } else if (manager_find_running() && geteuid() == 0) {
-        report_add(&doctor->report, &finding,
-                   "no service starts this agent at boot; stop it if you started it manually, then run:");
-        report_command(&doctor->report, "katydid service install");
+        report_add(&doctor->report, &finding, "no service starts this agent at boot");
+        report_advise(&doctor->report, REASON_ADVICE_INSTALL_SERVICE);
     } else {
         report_skipped(&doctor->report, "whether the agent starts at boot");
     }
@@ -187,13 +181,9 @@ void host_check_boot(struct doctor_context *doctor)
 
 void host_check_advise_zones(struct doctor_context *doctor)
 {
-    static const struct {
-        const char *marker, *command;
-    } PACKAGERS[] = {{"/usr/bin/dnf", "dnf install tzdata"},
-                     {"/etc/alpine-release", "apk add --upgrade tzdata"},
-                     {"/bin/opkg", "opkg install zoneinfo-all"}};
-    const char *command = "apt-get install tzdata";
-    for (size_t i = 0; i < COUNT_OF(PACKAGERS); i++)
-        command = access(PACKAGERS[i].marker, F_OK) == 0 ? PACKAGERS[i].command : command;
-    report_command(&doctor->report, "%s", command);
+    const char *advice = file_exists(AT_FDCWD, "/bin/opkg")             ? REASON_CONST(ADVICE_TZDATA_OPKG)
+                         : file_exists(AT_FDCWD, "/etc/alpine-release") ? REASON_CONST(ADVICE_TZDATA_APK)
+                         : file_exists(AT_FDCWD, "/usr/bin/dnf")        ? REASON_CONST(ADVICE_TZDATA_DNF)
+                                                                        : REASON_CONST(ADVICE_TZDATA_APT);
+    report_add_advice(&doctor->report, advice);
 }

@@ -148,7 +148,8 @@ static void screen_runs(struct survey *survey)
     doctor->extra_wait_ms = 0;
     doctor->until_ms += clock_now_ms() - began_ms;
     if (!is_complete && !doctor->unreachable_count)
-        report_skipped(&doctor->report, "the recent runs of some jobs (`katydid doctor JOB` checks one)");
+        report_skipped(&doctor->report, "the recent runs of some jobs (%s)",
+                       reason_advice(REASON_ADVICE_EXAMINE_JOB));
 }
 
 // ---- examining single jobs ----
@@ -174,7 +175,7 @@ static void add_last_failure(struct doctor_context *doctor, const struct job_fac
                &(struct report_finding){.kind = kind, .needs_action = true, .job = facts->job},
                "the last run of %s, due %s, %s", facts->name, doctor_time(doctor, facts->last_due_ms).text,
                print_outcome(facts->last_status));
-    report_command(&doctor->report, "katydid why %s", facts->name);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_WHY, facts->name, "");
 }
 
 // Reports duplicate runs and conflicting edits, both of which a network partition can cause.
@@ -189,16 +190,16 @@ static void add_duplicates(struct doctor_context *doctor, const struct job_facts
     if (newest) {
         report_add(&doctor->report, &finding,
                    "%s ran more than once for %s, most recently for %s: during a network partition each side "
-                   "runs the job, and a lost run is started again; --at-most-once prevents both",
+                   "runs the job, and a lost run is started again",
                    facts->name, print_count(count, "due time").text,
                    doctor_time(doctor, newest->due_ms).text);
-        report_command(&doctor->report, "katydid runs %s --duplicates", facts->name);
+        report_advise(&doctor->report, REASON_ADVICE_PREVENT_DUPLICATES, facts->name);
     }
     if (facts->has_conflict) {
         report_add(&doctor->report, &finding,
                    "%s was changed on two nodes concurrently; only one of the changes is in effect",
                    facts->name);
-        report_command(&doctor->report, "katydid show %s", facts->name);
+        report_advise(&doctor->report, REASON_ADVICE_SEE_JOB, facts->name);
     }
 }
 
@@ -245,11 +246,11 @@ static void add_remainder(struct doctor_context *doctor, const struct rest *rest
     if (rest->urgent_count) {
         report_add(&doctor->report, &finding, "and %s failed or cannot run, such as %s",
                    print_count(rest->urgent_count, "more job").text, rest->first->name);
-        report_command(&doctor->report, "katydid jobs");
+        report_advise(&doctor->report, REASON_ADVICE_SEE_JOBS);
     } else {
         report_add(&doctor->report, &finding, "and %s with a past problem or a pause",
                    print_count(rest->count, "more job").text);
-        report_command(&doctor->report, "katydid doctor %s", rest->first->name);
+        report_advise(&doctor->report, REASON_ADVICE_EXAMINE, rest->first->name);
     }
     report_skipped(&doctor->report, "the causes for %s", print_count(rest->count, "job").text);
 }
@@ -288,7 +289,7 @@ static void add_not_due(struct doctor_context *doctor, const struct job_facts *f
     report_add(&doctor->report, &(struct report_finding){.kind = "not_fired", .job = facts->job},
                "%s did not run because it was not due in that period (schedule: %s)%s%s", facts->name,
                facts->when, last.text, next.text);
-    report_command(&doctor->report, "katydid show %s", facts->name);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_JOB, facts->name);
 }
 
 static void add_summary(struct doctor_context *doctor, const struct job_facts *facts)
@@ -326,7 +327,7 @@ static void examine_stream(struct doctor_context *doctor, const struct job_facts
                 &(struct report_finding){.kind = "stream", .job = facts->job, .quote = stream->last_error},
                 "%s; it last wrote to standard error %s", text,
                 doctor_time(doctor, stream->last_error_ms).text);
-            report_command(&doctor->report, "katydid show %s", facts->name);
+            report_advise(&doctor->report, REASON_ADVICE_SEE_JOB, facts->name);
         }
 }
 
@@ -339,7 +340,8 @@ static void examine_streams(const struct survey *survey)
         if (count++ < JOB_CHECK_COUNT_MAX && doctor_has_time(survey->doctor))
             examine_stream(survey->doctor, &survey->jobs[i]);
         else
-            report_skipped(&survey->doctor->report, "some streams (`katydid doctor JOB` checks one)");
+            report_skipped(&survey->doctor->report, "some streams (%s)",
+                           reason_advice(REASON_ADVICE_EXAMINE_JOB));
     }
 }
 
@@ -373,10 +375,9 @@ static void check_outlines(const struct survey *survey)
         if (!is_exposed)
             continue;
         report_add(&survey->doctor->report, &(struct report_finding){.kind = "version"},
-                   "%s was signed by version 1.0, so the workers of its downstream jobs can read it; any "
-                   "edit ends that",
+                   "%s was signed by version 1.0, so the workers of its downstream jobs can read it",
                    name_short_job(facts->job));
-        report_command(&survey->doctor->report, "katydid edit %s", name_short_job(facts->job));
+        report_advise(&survey->doctor->report, REASON_ADVICE_SIGN_AGAIN, name_short_job(facts->job));
     }
 }
 

@@ -107,11 +107,11 @@ void facts_advise_why(const struct job_facts *facts, struct doctor_context *doct
     instant_print(row->last_due_ms, due);
     if (row->last_due_ms % 1000 == 0)
         memcpy(strchr(due, '.'), "Z", 2);
-    report_command(&doctor->report, "katydid why %s %s", facts->name, due);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_WHY, facts->name, due);
 }
 
 void facts_advise_logs(struct doctor_context *doctor, const struct control_run *row)
 {
     const size_t id_size = 6; // enough bytes to identify the run uniquely
-    report_command(&doctor->report, "katydid logs %s", print_hex(&row->run, id_size).text);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_LOGS, print_hex(&row->run, id_size).text);
 }

@@ -6,6 +6,7 @@
 #include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/keys/keystore.h"
+#include "node/cli/output/arena_text.h"
 
 static const struct report_finding FINDING = {.kind = "key"};
 
@@ -20,10 +21,11 @@ static void find_recovery_key(struct doctor_context *doctor, const char *directo
         if (keystore_read_public(files.gl_pathv[i], &key) ||
             !public_key_equal(&key.public_key, &keys->recovery))
             continue;
-        report_add(&doctor->report, &FINDING,
-                   "the recovery key is still on this node, and whoever steals it can take the fleet for "
-                   "good; move it to a USB stick or a password manager");
-        report_command(&doctor->report, "mv %s /media/STICK/", files.gl_pathv[i]);
+        report_add(
+            &doctor->report, &FINDING,
+            "the recovery key is still on this node, and whoever steals it can take the fleet for good");
+        report_advise(&doctor->report, REASON_ADVICE_MOVE_RECOVERY_KEY,
+                      arena_text_quote(&doctor->arena, files.gl_pathv[i]));
     }
     globfree(&files);
 }
@@ -43,12 +45,11 @@ static void find_doubted_nodes(struct doctor_context *doctor, const struct comma
     }
     if (!first)
         return;
-    report_add(&doctor->report, &FINDING,
-               "a revoked key has chosen the name, labels or role of %s (%s in all), and jobs select by "
-               "those; check `katydid members`, "
-               "then correct, expel or accept each",
-               first->name, print_count(count, "node").text);
-    report_command(&doctor->report, "%s", revoked_changes_remedy(first).text);
+    report_add(
+        &doctor->report, &FINDING,
+        "a revoked key has chosen the name, labels or role of %s (%s in all), and jobs select by those",
+        first->name, print_count(count, "node").text);
+    report_add_advice(&doctor->report, revoked_changes_advice(first).packed);
 }
 
 void key_check_all(struct doctor_context *doctor, const struct command_line *line, const struct trust *trust)
@@ -59,16 +60,14 @@ void key_check_all(struct doctor_context *doctor, const struct command_line *lin
     if (name) {
         report_add(&doctor->report, &(struct report_finding){.kind = "key", .needs_action = true},
                    "you have revoked the key of %s, but it is valid on this node", name);
-        report_command(&doctor->report, "katydid key log");
+        report_advise(&doctor->report, REASON_ADVICE_SEE_KEY_LOG);
     }
     if (revoked_changes_exist(&trust->log) && doctor_has_time(doctor))
         find_doubted_nodes(doctor, line);
     if (!keys) {
         report_add(&doctor->report, &FINDING,
-                   "the root keys are not ranked, so the thief of either can take the fleet for good; when "
-                   "all nodes are upgraded, make the spare the recovery key (with --root FILE if you have "
-                   "moved it)");
-        report_command(&doctor->report, "katydid key rotate root");
+                   "the root keys are not ranked, so the thief of either can take the fleet for good");
+        report_advise(&doctor->report, REASON_ADVICE_RANK_ROOT_KEYS);
     } else if (!doctor->client.is_elsewhere) {
         find_recovery_key(doctor, trust->keys, keys);
     }

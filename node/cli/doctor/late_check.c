@@ -130,8 +130,7 @@ static void add_queued(struct doctor_context *doctor, const struct job_facts *fa
     else
         report_add(&doctor->report, &finding, "%s: %s was at capacity%s%s", head, row->node,
                    waited ? "; it " : "", reason_text(waited).text);
-    report_command(&doctor->report, "katydid timeline --since %lldm",
-                   (long long)((doctor->now_ms - row->due_ms) / 60000 + 1));
+    report_advise(&doctor->report, REASON_ADVICE_SEE_TIMELINE, (doctor->now_ms - row->due_ms) / 60000 + 1);
 }
 
 static void add_late(struct doctor_context *doctor, const struct job_facts *facts,
@@ -179,7 +178,7 @@ static void add_waiting(struct doctor_context *doctor, const struct job_facts *f
                    ? ""
                    : ", which is at capacity",
                queue_row_sentence(entry, doctor->now_ms).text);
-    report_command(&doctor->report, "katydid %s", entry->awaits_votes ? "voters" : "queue");
+    report_advise(&doctor->report, entry->awaits_votes ? REASON_ADVICE_SEE_VOTERS : REASON_ADVICE_SEE_QUEUE);
 }
 
 // Mentions the job's jitter. This is not a problem, so only `doctor JOB` shows it.
@@ -190,7 +189,7 @@ static void add_jitter(struct doctor_context *doctor, const struct job_facts *fa
     report_add(&doctor->report, &(struct report_finding){.kind = "late", .job = facts->job},
                "%s starts %s after its due time because of its jitter setting", facts->name,
                print_duration((int64_t)facts->rows[0].jitter_ms).text);
-    report_command(&doctor->report, "katydid show %s", facts->name);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_JOB, facts->name);
 }
 
 void late_check_job(struct doctor_context *doctor, const struct job_facts *facts)

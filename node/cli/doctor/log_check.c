@@ -57,8 +57,7 @@ static void add_truncated(struct doctor_context *doctor, const struct job_facts 
         "the log of %s at %s was truncated in the middle: the run wrote %s, and the output limit is %s",
         facts->name, doctor_time(doctor, row->due_ms).text, print_size(row->output_bytes).text,
         print_size(facts->output_limit_bytes).text);
-    report_command(&doctor->report, "katydid set %s --output-limit %lluM", facts->name,
-                   (unsigned long long)mebibytes);
+    report_advise(&doctor->report, REASON_ADVICE_RAISE_OUTPUT_LIMIT, facts->name, mebibytes);
 }
 
 static void add_gap(struct doctor_context *doctor, const struct job_facts *facts,
@@ -102,7 +101,7 @@ static void check_copies(struct doctor_context *doctor, const struct job_facts *
         &doctor->report, &(struct report_finding){.kind = "log", .job = facts->job},
         "only one reachable node stores the run of %s at %s and its log; both are lost if its disk fails",
         facts->name, doctor_time(doctor, row->due_ms).text);
-    report_command(&doctor->report, "katydid owner %s", facts->name);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_OWNER, facts->name);
 }
 
 // Mentions that the log is incomplete because the run is still in progress. Only `doctor JOB` shows this.

@@ -22,7 +22,7 @@ static void add_remainder(struct doctor_context *doctor, struct report_finding f
         return;
     finding.on = NULL;
     report_add(&doctor->report, &finding, "and %zu more %s", count - DOCTOR_NAMED_MAX, what);
-    report_command(&doctor->report, "katydid members");
+    report_advise(&doctor->report, REASON_ADVICE_SEE_MEMBERS);
 }
 
 // ---- ports ----
@@ -63,11 +63,11 @@ static void add_dead(struct doctor_context *doctor, const struct probe *probe)
                    "disconnected or behind a firewall",
                    member->name, span.text, member->address);
         address_print(&probe->tcp.to, ip);
-        *strrchr(ip, ':') = '\0';
-        report_command(report, "ping -c 3 %.*s", (int)strcspn(ip + (ip[0] == '['), "]"), ip + (ip[0] == '['));
+        *strrchr(ip, ip[0] == '[' ? ']' : ':') = '\0';
+        report_advise(report, REASON_ADVICE_PING, ip + (ip[0] == '['));
         return;
     }
-    report_command(report, "katydid doctor");
+    report_advise(report, REASON_ADVICE_EXAMINE, "");
 }
 
 static const struct report_finding PORT = {.kind = "port", .needs_action = true};
@@ -107,18 +107,14 @@ static void add_half_open(struct doctor_context *doctor, const struct probe *pro
     const struct control_member *member = probe->member;
     struct report_finding finding = PORT;
     finding.on = member->name;
-    if (probe->tcp.outcome == 0)
-        report_add(&doctor->report, &finding,
-                   "%s is reachable over TCP but not UDP: allow UDP to %s in every firewall on the path",
-                   member->name, member->address);
-    else
-        report_add(&doctor->report, &finding,
-                   "%s is alive but not reachable over TCP (%s): unless it just started or went down, allow "
-                   "TCP to %s "
-                   "in every firewall on the path",
-                   member->name, probe->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer",
-                   member->address);
-    report_command(&doctor->report, "nft list ruleset");
+    if (probe->tcp.outcome == 0) {
+        report_add(&doctor->report, &finding, "%s is reachable over TCP but not UDP", member->name);
+        report_advise(&doctor->report, REASON_ADVICE_ALLOW_UDP, member->address);
+        return;
+    }
+    report_add(&doctor->report, &finding, "%s is alive but not reachable over TCP (%s)", member->name,
+               probe->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer");
+    report_advise(&doctor->report, REASON_ADVICE_ALLOW_TCP, member->address);
 }
 
 static void add_port_findings(struct doctor_context *doctor, const struct probe *probes, size_t count)
@@ -194,7 +190,7 @@ static void check_unheard(struct doctor_context *doctor)
         report_add(&doctor->report, &finding,
                    "%s has yet to answer: its agent is not running, or its link is blocked or overloaded",
                    finding.on);
-        report_command(&doctor->report, "katydid doctor");
+        report_advise(&doctor->report, REASON_ADVICE_EXAMINE, "");
     }
     add_remainder(doctor, finding, count, "nodes have yet to answer");
 }
@@ -251,14 +247,15 @@ static void add_clock(struct doctor_context *doctor, const struct control_member
                                             : "its jobs start early";
     struct report_finding finding = CLOCK;
     finding.on = member->self ? NULL : member->name;
-    if (llabs(apart_ms) < CLOCK_APART_MS)
+    if (llabs(apart_ms) < CLOCK_APART_MS) {
         report_add(&doctor->report, &finding, "%s does not trust its clock, so %s", member->name, so);
-    else
-        report_add(&doctor->report, &finding,
-                   "the clock on %s is %s %s %s, so %s; set up time synchronization (NTP) there",
-                   member->name, print_duration((llabs(apart_ms) + 500) / 1000 * 1000).text,
-                   apart_ms < 0 ? "behind" : "ahead of", from, so);
-    report_command(&doctor->report, "katydid clock");
+        report_advise(&doctor->report, REASON_ADVICE_SEE_CLOCK);
+        return;
+    }
+    report_add(&doctor->report, &finding, "the clock on %s is %s %s %s, so %s", member->name,
+               print_duration((llabs(apart_ms) + 500) / 1000 * 1000).text,
+               apart_ms < 0 ? "behind" : "ahead of", from, so);
+    report_advise(&doctor->report, REASON_ADVICE_SYNC_CLOCK);
 }
 
 // Reports nodes whose clock is untrusted or far from the fleet's median. An untrusted clock on this node is
@@ -306,17 +303,16 @@ static void check_versions(struct doctor_context *doctor)
     }
     const struct report_finding finding = {.kind = "version"};
     if (strcmp(own, KATYDID_VERSION) != 0) {
-        report_add(&doctor->report, &finding,
-                   "the agent is version %s, but this binary is %s; to switch the agent to this binary, run:",
-                   own, KATYDID_VERSION);
-        report_command(&doctor->report, "katydid restart");
+        report_add(&doctor->report, &finding, "the agent is version %s, but this binary is %s", own,
+                   KATYDID_VERSION);
+        report_advise(&doctor->report, REASON_ADVICE_SWITCH_BINARY);
     }
     if (other) {
         report_add(&doctor->report, &finding,
                    "versions differ: %s here, %s on %s%s; older nodes run no jobs that use newer features",
                    own, other->version, other->name,
                    count > 1 ? print_format(", and other versions on %zu more", count - 1).text : "");
-        report_command(&doctor->report, "katydid members");
+        report_advise(&doctor->report, REASON_ADVICE_SEE_MEMBERS);
     } else if (doctor->member_count > 1) {
         report_ok(&doctor->report, "same version on all %s",
                   is_on_attached_worker(doctor) ? "peers" : "nodes");
@@ -334,12 +330,12 @@ static void check_views(struct doctor_context *doctor)
         if (!member->is_worker || member->is_attached || member->state == CONTROL_LEFT ||
             count++ >= DOCTOR_NAMED_MAX)
             continue;
+        const bool is_upgraded = features_has(&member->features, FEATURES_VIEWS);
         report_add(&doctor->report, &finding,
                    "worker %s still sees every job, event and node of the fleet, %s", member->name,
-                   features_has(&member->features, FEATURES_VIEWS)
-                       ? "until no peer has version 1.0; upgrade the peers"
-                       : "as all workers of version 1.0 do; upgrade it");
-        report_command(&doctor->report, "katydid members");
+                   is_upgraded ? "until no peer has version 1.0" : "as all workers of version 1.0 do");
+        report_advise(&doctor->report,
+                      is_upgraded ? REASON_ADVICE_UPGRADE_PEERS : REASON_ADVICE_UPGRADE_NODE);
     }
     add_remainder(doctor, finding, count, "workers see everything");
     if (is_on_attached_worker(doctor))
@@ -362,7 +358,7 @@ static void check_zones(struct doctor_context *doctor)
         if (member->self)
             host_check_advise_zones(doctor);
         else
-            report_command(&doctor->report, "katydid doctor");
+            report_advise(&doctor->report, REASON_ADVICE_EXAMINE, "");
     }
     add_remainder(doctor, finding, count, "nodes are missing time zone data");
     if (!count && !report_has_kind(&doctor->report, "zone"))
@@ -395,7 +391,7 @@ static void check_drained(struct doctor_context *doctor)
         finding.on = member->name;
         report_add(&doctor->report, &finding, "%s accepts no work: it is drained or has just started",
                    member->name);
-        report_command(&doctor->report, "katydid doctor");
+        report_advise(&doctor->report, REASON_ADVICE_EXAMINE, "");
     }
     add_remainder(doctor, finding, count, "nodes accept no work");
 }
@@ -415,7 +411,7 @@ static void check_confinement(struct doctor_context *doctor)
             continue;
         finding.on = member->name;
         report_add(&doctor->report, &finding, "the network process on %s is not sandboxed", member->name);
-        report_command(&doctor->report, "katydid doctor");
+        report_advise(&doctor->report, REASON_ADVICE_EXAMINE, "");
     }
     add_remainder(doctor, finding, count, "nodes are not sandboxed");
     if (!report_has_kind(&doctor->report, finding.kind))

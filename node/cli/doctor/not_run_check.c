@@ -41,9 +41,12 @@ static void advise_problem(struct doctor_context *doctor, const struct job_facts
     const char *problem = facts->problem;
     if (reason_find(problem, REASON_ZONE_UNKNOWN) || reason_find(problem, REASON_NO_NODE_KNOWS_ZONE))
         host_check_advise_zones(doctor);
-    else if (!report_advice(&doctor->report, problem, facts->name))
-        report_command(&doctor->report, "katydid %s %s", reason_has_advice(problem) ? "why" : "edit",
-                       facts->name);
+    else if (report_take_command(&doctor->report, problem, facts->name))
+        return;
+    else if (reason_has_advice(problem))
+        report_advise(&doctor->report, REASON_ADVICE_SEE_WHY, facts->name, "");
+    else
+        report_advise(&doctor->report, REASON_ADVICE_EDIT, facts->name);
 }
 
 // Describes the first active pause, like " by ann since Sun 02:30: the disk is being replaced".
@@ -74,7 +77,7 @@ static void add_pause(struct doctor_context *doctor, const struct trust *trust, 
     report_add(&doctor->report, &(struct report_finding){.kind = "not_fired", .job = facts->job},
                "%s will not run: it is paused%s", facts->name,
                is_open ? describe_pause(doctor, trust, &view).text : "");
-    report_command(&doctor->report, "katydid resume %s", facts->name);
+    report_advise(&doctor->report, REASON_ADVICE_RESUME, facts->name);
 }
 
 static void add_current_state(struct doctor_context *doctor, const struct trust *trust,
@@ -96,7 +99,7 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
     } else if (facts->health == HEALTH_ASLEEP) {
         report_add(&doctor->report, &finding, "%s waits for its node, which is allowed to sleep",
                    facts->name);
-        report_command(&doctor->report, "katydid members");
+        report_advise(&doctor->report, REASON_ADVICE_SEE_MEMBERS);
     } else if (blocker) {
         report_add(&doctor->report, &finding, "%s did not run%s: it depends on %s, which %s", facts->name,
                    facts->is_each && blocker->is_each ? " on the affected nodes" : "", blocker->name,
@@ -104,11 +107,11 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
                                                       doctor_time(doctor, blocker->last_due_ms).text)
                                              .text
                                        : "is not running either");
-        report_command(&doctor->report, "katydid doctor %s", blocker->name);
+        report_advise(&doctor->report, REASON_ADVICE_EXAMINE, blocker->name);
     } else if (facts->paused_upstream) {
         report_add(&doctor->report, &finding, "%s will not run: it depends on %s, which is paused",
                    facts->name, facts->paused_upstream->name);
-        report_command(&doctor->report, "katydid doctor %s", facts->paused_upstream->name);
+        report_advise(&doctor->report, REASON_ADVICE_EXAMINE, facts->paused_upstream->name);
     }
 }
 
@@ -185,7 +188,7 @@ static void add_tally(struct doctor_context *doctor, const struct job_facts *fac
     if (running && running->status == LEDGER_OPEN && !running->task_count)
         facts_advise_logs(doctor, running);
     else if (obstacle == ALL_OFF && finding.needs_action)
-        report_command(&doctor->report, "katydid run %s", facts->name);
+        report_advise(&doctor->report, REASON_ADVICE_RUN, facts->name);
     else
         facts_advise_why(facts, doctor, row);
 }

@@ -9,7 +9,6 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "proto/base/text.h"
-#include "proto/reason/reason.h"
 
 enum {
     WIDTH = 80, // lines are wrapped at this width even in a pipe, because reports get pasted into mail
@@ -38,13 +37,11 @@ void report_add(struct report *report, const struct report_finding *finding, con
                               .on = copy(report, finding->on),
                               .quote = copy(report, finding->quote),
                               .text = copy(report, text)};
-    report_command(report, "katydid status");
+    report_advise(report, REASON_ADVICE_SEE_STATUS);
 }
 
-void report_command(struct report *report, const char *format, ...)
+static void set_command(struct report *report, const char *command)
 {
-    char command[TEXT_SIZE];
-    FORMAT_TEXT(command, format);
     assert(report->count);
     struct report_entry *entry = &report->entries[report->count - 1];
     if (report->directory && !entry->on[0] && text_starts_with(command, "katydid "))
@@ -54,11 +51,20 @@ void report_command(struct report *report, const char *format, ...)
         entry->command = copy(report, command);
 }
 
-bool report_advice(struct report *report, const char *reason, const char *job)
+void report_add_advice(struct report *report, const char *advice)
+{
+    set_command(report, reason_advice_command(advice).text);
+    struct report_entry *entry = &report->entries[report->count - 1];
+    const struct reason_text words = reason_text_brief(advice, NULL);
+    if (words.text[0])
+        entry->text = arena_text_format(&report->arena, "%s; %s", entry->text, words.text);
+}
+
+bool report_take_command(struct report *report, const char *reason, const char *job)
 {
     const struct reason_command command = reason_command(reason, name_short_job(job));
     if (command.text[0])
-        report_command(report, "%s", command.text);
+        set_command(report, command.text);
     return command.text[0];
 }
 

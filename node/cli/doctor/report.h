@@ -1,14 +1,15 @@
 // report.h - the result of `doctor`: findings, passed checks and skipped checks, printed as text or JSON.
 //
-// A finding is one sentence and a suggested command. Commands are built locally from validated names and
-// never copied from a sentence, because another node may have written that sentence and users paste the
-// commands into a shell.
+// A finding is one sentence and a suggested command. Commands come from the reason table, with validated
+// names. None is copied from a sentence, because another node may have written that sentence and users paste
+// the commands into a shell.
 #ifndef NODE_CLI_DOCTOR_REPORT_H
 #define NODE_CLI_DOCTOR_REPORT_H
 
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "proto/base/arena.h"
+#include "proto/reason/reason.h"
 
 struct report_finding {
     const char *kind;  // string literal for scripts: "late", "not_fired", "failed", "log", ...
@@ -36,10 +37,12 @@ struct report {
 // Adds a finding and copies all its strings except `kind`. Its command is `katydid status` until it is set.
 void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
     PRINTF_LIKE(3, 4);
-// Sets the suggested command of the most recent finding.
-void report_command(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
-// Sets it to the command that the reason table has for `reason`. Returns false if there is none.
-bool report_advice(struct report *report, const char *reason, const char *job);
+// Gives the most recent finding the words and the command of a row of reason_table_advice.h, as in
+// report_advise(report, REASON_ADVICE_RESUME, job).
+#define report_advise(report, ...) report_add_advice(report, reason_make(__VA_ARGS__).packed)
+void report_add_advice(struct report *report, const char *advice);
+// Gives it the command of a reason that a node has reported. Returns false if that has none.
+bool report_take_command(struct report *report, const char *reason, const char *job);
 // report_ok() records a check that passed, and report_skipped() one that was skipped. Duplicate texts are
 // ignored.
 void report_ok(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);

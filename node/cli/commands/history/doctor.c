@@ -76,8 +76,9 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
         host_check_advise_disk(doctor);
     else if (strcmp(finding.kind, "zone") == 0 && !is_remote)
         host_check_advise_zones(doctor);
-    else if (!report_advice(&doctor->report, problem->text, ""))
-        report_command(&doctor->report, "katydid %s", is_remote ? "doctor" : "members");
+    else if (!report_take_command(&doctor->report, problem->text, ""))
+        report_add_advice(&doctor->report,
+                          is_remote ? REASON_CONST(ADVICE_EXAMINE) : REASON_CONST(ADVICE_SEE_MEMBERS));
 }
 
 static void report_work(struct doctor_context *doctor, const char *kind, const char *reason, const char *name)
@@ -86,7 +87,7 @@ static void report_work(struct doctor_context *doctor, const char *kind, const c
                doctor_text(doctor, reason).text);
     // The command for the cause of blocked work might not accept the name of a batch
     const bool is_blocked = reason_code(reason) == REASON_FINDING_WORK_BLOCKED;
-    report_advice(&doctor->report, is_blocked ? REASON_CONST(FINDING_WORK_BLOCKED) : reason, name);
+    report_take_command(&doctor->report, is_blocked ? REASON_CONST(FINDING_WORK_BLOCKED) : reason, name);
 }
 
 // Reports what a job's health does not show: dropped requests, blocked one-off work, and a secret that no run
@@ -118,7 +119,7 @@ static void report_problems(struct doctor_context *doctor)
         else
             report_job_problem(doctor, &doctor->problems[i]);
     if (doctor->problem_count > listed && !is_of_job(&doctor->problems[listed - 1]))
-        report_skipped(&doctor->report, "further problems that `katydid status` does not list");
+        report_skipped(&doctor->report, "further problems, beyond the most that the agent lists");
 }
 
 static bool fetch_status(struct doctor_context *doctor)
@@ -140,7 +141,7 @@ static bool fetch_status(struct doctor_context *doctor)
     } else if (reply.is.status.drained) {
         report_add(&doctor->report, &(struct report_finding){.kind = "node"},
                    "this node is drained and accepts no work");
-        report_command(&doctor->report, "katydid drain --undo");
+        report_advise(&doctor->report, REASON_ADVICE_UNDRAIN, "");
     }
     return true;
 }
@@ -193,7 +194,8 @@ static int run_checks(struct doctor_context *doctor, const struct command_line *
     AUTO_FREE char *directory = location_agent(line);
     bool is_open = doctor_open(doctor, directory), answers = false;
     if (is_open && doctor->client.is_elsewhere) {
-        report_skipped(&doctor->report, "the node's disk and service (run `katydid doctor` there)");
+        report_skipped(&doctor->report, "the node's disk and service (%s)",
+                       reason_advice(REASON_ADVICE_EXAMINE_THERE));
         return fetch_status(doctor) ? check_fleet(doctor, line) : print_failure("the agent does not answer");
     }
     if (!is_open && trust_read_pin(doctor->client.directory, &pin))
@@ -204,7 +206,8 @@ static int run_checks(struct doctor_context *doctor, const struct command_line *
         host_check_hung(doctor);
     int status = answers ? check_fleet(doctor, line) : COMMAND_DONE;
     if (!answers)
-        report_skipped(&doctor->report, "jobs and other nodes (run `katydid doctor` on another node)");
+        report_skipped(&doctor->report, "jobs and other nodes (%s)",
+                       reason_advice(REASON_ADVICE_EXAMINE_ELSEWHERE));
     if (!report_has_kind(&doctor->report, "disk"))
         host_check_disk(doctor);
     host_check_boot(doctor);

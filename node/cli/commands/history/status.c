@@ -96,10 +96,11 @@ static void print_drained(const struct control_status *status)
         return;
     AUTO_FREE char *names = print_commas(status->drained_nodes, status->drained_count);
     if (status->may_be_aside)
-        wrap_field("drained: ", "%s; `katydid status` there says how that ends", names);
+        wrap_field("drained: ", "%s; %s", names, reason_advice(REASON_ADVICE_SEE_ASIDE));
     else if (names[0])
-        wrap_field("drained: ", "%s; to undo: katydid drain %s --undo", names,
-                   status->drained_count == 1 ? status->drained_nodes[0] : "NODE");
+        wrap_field("drained: ", "%s; %s", names,
+                   reason_advice(REASON_ADVICE_UNDRAIN,
+                                 status->drained_count == 1 ? status->drained_nodes[0] : "NODE"));
 }
 
 // Mentions history that was deleted for lack of space in the last week. That is not a problem that needs
@@ -109,15 +110,14 @@ static void print_dropped(const struct control_status *status)
     const int64_t week_ms = INT64_C(7) * 24 * 3600 * 1000;
     if (status->has_audit_gaps) {
         putchar('\n');
-        wrap_line(
-            "", "This node had no space to keep a year of changes; `katydid history` says whose are missing.",
-            0);
+        wrap_field("", "This node had no space to keep a year of changes; %s.",
+                   reason_advice(REASON_ADVICE_SEE_AUDIT_GAPS));
     }
     if (!status->history_dropped_ms || status->history_dropped_ms < status->wall_ms - week_ms)
         return;
     putchar('\n');
-    print_line("This node deletes its oldest output and history to stay within %s; see `agent --store-size`.",
-               print_size(status->storage_max_bytes).text);
+    print_line("This node deletes its oldest output and history to stay within %s; %s.",
+               print_size(status->storage_max_bytes).text, reason_advice(REASON_ADVICE_SEE_STORE_SIZE));
 }
 
 // Mentions a repair in the last week, and storage in which damage could go unnoticed or cost jobs.
@@ -133,8 +133,8 @@ static void print_damage(const struct control_status *status)
     }
     if (status->is_storage_unprotected) {
         putchar('\n');
-        print_line("This node lacks the disk space to guard its database against damage; free some, then run "
-                   "`katydid restart`.");
+        print_line("This node lacks the disk space to guard its database against damage; %s.",
+                   reason_advice(REASON_ADVICE_GUARD_STORAGE));
     }
 }
 
@@ -237,12 +237,14 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
         return false;
     const struct print_text repeats = print_format(", %llu times%s in a row", (unsigned long long)last.count,
                                                    last.has_more ? " or more" : "");
-    AUTO_FREE char *text =
-        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(last.status),
-                  print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text,
-                  last.node[0] ? " on " : "", last.node, last.count > 1 ? repeats.text : "",
-                  last.reason.packed[0] ? ": " : "", reason_text(last.reason.packed).text,
-                  last.output_bytes ? "logs" : "why", last.has_later ? print_hex(&last.run, 4).text : name);
+    const struct print_text run = last.has_later ? print_hex(&last.run, 4) : print_format("%s", name);
+    const struct reason advice = last.output_bytes ? reason_make(REASON_ADVICE_SEE_LOGS, run.text)
+                                                   : reason_make(REASON_ADVICE_SEE_WHY, run.text, "");
+    AUTO_FREE char *text = print_new(
+        "job %s: %s %s%s%s%s%s%s; %s", name, ledger_status_text(last.status),
+        print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text, last.node[0] ? " on " : "",
+        last.node, last.count > 1 ? repeats.text : "", last.reason.packed[0] ? ": " : "",
+        reason_text(last.reason.packed).text, reason_text(advice.packed).text);
     print_marked(text);
     *APPEND(overview->covered, overview->covered_count, overview->covered_capacity) =
         reason_make(REASON_FINDING_JOB_PROBLEM, job->name, last.reason.packed);
@@ -280,8 +282,8 @@ static void print_day(struct overview *overview)
     if (client_open_until(&overview->client, &end_ms, &client))
         day = run_counts_fetch(&client, clock_wall_ms() - DAY_MS, NULL, NULL);
     if (!day.is_complete && clock_now_ms() >= end_ms) {
-        wrap_field("  last 24h   ", "not counted within %d s; `katydid runs` lists them",
-                   DAY_TIMEOUT_MS / 1000);
+        wrap_field("  last 24h   ", "not counted within %d s; %s", DAY_TIMEOUT_MS / 1000,
+                   reason_advice(REASON_ADVICE_SEE_RUNS));
         return;
     }
     for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)

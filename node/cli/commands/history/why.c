@@ -227,8 +227,9 @@ static void print_join(const struct inquiry *inquiry)
                     others.size ? "; done: " : "", (int)others.size,
                     others.size ? (const char *)others.data : "");
     else if (inquiry->why.is_due && latest_ms > inquiry->why.due_ms)
-        wrap_format("%s has already run%s, so later upstream runs do not start it; `katydid run %s` does",
-                    name_short_job(inquiry->why.job), window.text, name_short_job(inquiry->why.job));
+        wrap_format("%s has already run%s, so later upstream runs do not start it; %s",
+                    name_short_job(inquiry->why.job), window.text,
+                    reason_advice(REASON_ADVICE_RUN, name_short_job(inquiry->why.job)));
 }
 
 static bool has_calendar(const struct definition *definition)
@@ -264,7 +265,7 @@ static void print_not_due(const struct inquiry *inquiry)
         wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(inquiry).text, job,
                     RUNS_WHEN[inquiry->upstream.wanted]);
     } else if (transient_is_job(inquiry->why.job) && !inquiry->has_time) {
-        wrap_format("no node has reported a run of %s; `katydid queue` lists what is waiting", job);
+        wrap_format("no node has reported a run of %s; %s", job, reason_advice(REASON_ADVICE_SEE_QUEUE));
     } else if (is_without_times(inquiry)) {
         wrap_format("this node cannot compute when %s is due", job);
     } else if (has_calendar(inquiry->definition)) {
@@ -455,9 +456,8 @@ static int print_all_data(struct client *client, const struct control_request *r
     while (client_next(client, CONTROL_REPLY_WHY, &reply))
         cause = reply.is.why.cause;
     if (hash_is_zero(&cause) && client->end.exit_status == COMMAND_DONE)
-        return print_status(COMMAND_NOT_FOUND,
-                            "no event or request started %s then; `katydid runs` lists the ids for --run",
-                            name_short_job(request->job));
+        return print_status(COMMAND_NOT_FOUND, "no event or request started %s then; %s",
+                            name_short_job(request->job), reason_advice(REASON_ADVICE_SEE_RUN_IDS));
     if (hash_is_zero(&cause) || run_data_fetch(client, request->job, &cause, &data))
         return client_end(client);
     if (!data.size)
@@ -543,8 +543,8 @@ static int select_run(struct client *client, const char *prefix, struct control_
     if (request->at_ms)
         return COMMAND_DONE;
     RETURN_IF_ERROR(client_end(client));
-    return print_status(COMMAND_NOT_FOUND, "%s has no run %s; `katydid runs` lists them",
-                        name_short_job(request->job), prefix);
+    return print_status(COMMAND_NOT_FOUND, "%s has no run %s; %s", name_short_job(request->job), prefix,
+                        reason_advice(REASON_ADVICE_SEE_RUNS));
 }
 
 static int explain(const struct command_line *line, const char *job, struct inquiry *inquiry)

@@ -142,6 +142,16 @@ static void every_string_of_fragments_is_accepted(void **state)
     }
 }
 
+static void only_own_advice_has_arguments_in_its_command(void **state)
+{
+    (void)state;
+    const struct reason move = reason_make(REASON_ADVICE_MOVE_RECOVERY_KEY, "'/a b'");
+    assert_string_equal(reason_advice_command(move.packed).text, "mv '/a b' /media/STICK/");
+    assert_string_equal(reason_command(move.packed, "job").text, ""); // as if another node had sent it
+    assert_string_equal(reason_advice_command(REASON_CONST(ADVICE_UNDRAIN)).text, "katydid drain --undo");
+    assert_string_equal(reason_advice(REASON_ADVICE_UNDRAIN, "pi"), "to undo: `katydid drain pi --undo`");
+}
+
 static void every_template_is_well_formed(void **state)
 {
     (void)state;
@@ -182,6 +192,7 @@ int main(void)
         cmocka_unit_test(a_long_argument_does_not_displace_the_rest),
         cmocka_unit_test(a_clock_gets_only_printable_times),
         cmocka_unit_test(brief_text_omits_advice),
+        cmocka_unit_test(only_own_advice_has_arguments_in_its_command),
         cmocka_unit_test(an_unknown_code_is_rendered_by_name),
         cmocka_unit_test(every_string_of_fragments_is_accepted),
         cmocka_unit_test(every_template_is_well_formed),
