@@ -160,23 +160,6 @@ static bool is_dropbear(void)
     _exit(STATUS_NO_SSH);
 }
 
-// Prints what waits on ssh's standard error, escaped. Returns false if there was nothing.
-static bool relay_errors(struct tunnel *tunnel)
-{
-    char text[4096];
-    const ssize_t size = read(tunnel->errors, text, sizeof text - 1);
-    if (!size || tunnel->error_size > NOISE_SIZE_MAX)
-        file_close_fd(&tunnel->errors);
-    if (size <= 0)
-        return false;
-    text[size] = '\0';
-    tunnel->error_size += (size_t)size;
-    for (char *rest = text, *line; (line = strsep(&rest, "\r\n"));)
-        if (line[0])
-            print_notice("%s: %s", tunnel->host.name, line);
-    return true;
-}
-
 // Discards ssh's standard error from now on. The host writes to it, and could paint over what the command
 // shows before it signs. A process goes on reading, because a closed pipe would kill a ProxyCommand.
 static void discard_errors(struct tunnel *tunnel)
@@ -190,6 +173,25 @@ static void discard_errors(struct tunnel *tunnel)
         _exit(0);
     }
     file_close_fd(&tunnel->errors);
+}
+
+// Prints what waits on ssh's standard error, escaped. Returns false if there was nothing.
+static bool relay_errors(struct tunnel *tunnel)
+{
+    char text[4096];
+    const ssize_t size = read(tunnel->errors, text, sizeof text - 1);
+    if (!size)
+        file_close_fd(&tunnel->errors);
+    if (tunnel->error_size > NOISE_SIZE_MAX)
+        discard_errors(tunnel);
+    if (size <= 0)
+        return false;
+    text[size] = '\0';
+    tunnel->error_size += (size_t)size;
+    for (char *rest = text, *line; (line = strsep(&rest, "\r\n"));)
+        if (line[0])
+            print_notice("%s: %s", tunnel->host.name, line);
+    return true;
 }
 
 // Waits until `fd` is readable. Returns false if the command has ended.

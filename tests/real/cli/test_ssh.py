@@ -89,6 +89,9 @@ class Laptop(fleet_case.FleetCase):
         output = self.shell("katydid jobs")
         self.assertIn("nas: early\\x1b[2J", output)
         self.assertNotRegex(output, "\x1b|late")
+        ssh = self.home / "bin/ssh"  # a closed pipe would end it, like a ProxyCommand
+        ssh.write_text(ssh.read_text().replace("exec ", "head -c 300000 /dev/zero >&2 || exit\nexec ", 1))
+        self.shell("katydid jobs")
 
     def test_revert_asks_for_a_last_good_version_that_the_host_has_named(self):
         self.shell("katydid add app --restart always AS -- sleep 999; katydid set app --wait; "
