@@ -65,6 +65,7 @@
     FIELD(14, TEXTS, names, NULL, name_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX) \
     FIELD(16, U64, from_number, NULL) \
     FIELD(117, BOOL, arrivals, NULL) /* CONTROL_AUDIT */ \
+    FIELD(1602, BOOL, peers_only, NULL) /* CONTROL_BACKUP: ask no worker */ \
     /* CONTROL_JOBS. The four texts may be NULL. */ \
     FIELD(40, SHORT_TEXT, search, NULL, NAME_JOB_SIZE - 1) /* a part of the name, in any case */ \
     FIELD(42, TEXT, node, NULL) /* only jobs owned by this node */ \

@@ -2,7 +2,7 @@
 
 #include "node/os/clock.h"
 
-bool inventory_admits(struct bytes record, int outcome)
+bool inventory_admits(struct inventory *inventory, struct bytes record, int outcome)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
@@ -15,6 +15,7 @@ bool inventory_admits(struct bytes record, int outcome)
     else
         print_notice("leaving out a record of %s/%s: %s", fields.namespace_name, fields.name,
                      table_outcome_text(outcome));
+    inventory->left_out++;
     return true;
 }
 
@@ -45,10 +46,10 @@ struct print_text inventory_print(const struct inventory *inventory)
 
 json_t *inventory_document(const struct inventory *inventory)
 {
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs),
-                     "paused", document_number(inventory->paused), "secrets",
-                     document_number(inventory->secrets), "operators", document_number(inventory->operators),
-                     "nodes", document_number(inventory->nodes), "history_records",
-                     document_number(inventory->history), "jobs_without_their_files",
-                     document_number(inventory->attaching));
+    return json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs), "paused",
+        document_number(inventory->paused), "secrets", document_number(inventory->secrets), "operators",
+        document_number(inventory->operators), "nodes", document_number(inventory->nodes), "history_records",
+        document_number(inventory->history), "jobs_without_their_files",
+        document_number(inventory->attaching), "records_left_out", document_number(inventory->left_out));
 }

@@ -333,6 +333,9 @@ class Gate(fleet_case.FleetCase):
         self.refused("second", "hook", "add", "job")
         self.refused("first", "revert", "job")
         self.assertIn('signed_by: "unproven:', node.run("export", "job").stdout)
+        self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
+        backup = node.run("backup", "--json", self.fleet.path("backup"))
+        self.assertRegex(backup.stderr + backup.stdout, '(?s)version 1 of gone, .*version 2 of job, .*"complete": ?false')
         self.refused("second", "apply", "-", "--replaces", node.ask("show", "job")["definition"]["record"],
                      stdin=node.run("export", "job").stdout.replace("1h", "2h"))
         self.refused("false", "set", "gone", "--note", "x")

@@ -11,6 +11,7 @@
 #include "node/cli/client/backup_inventory.h"
 #include "node/cli/client/change_list.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/shown_versions.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/safe_path.h"
@@ -22,6 +23,7 @@
 #include "node/os/capacity.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
+#include "proto/record/transient_job.h"
 
 enum {
     DUE_COUNT_MAX = 10000, // the history of at most this many scheduled runs is saved per job
@@ -43,6 +45,7 @@ struct backup {
     struct ids written;     // history records already written; several replicas send the same one
     struct ids output_runs; // ids of the runs that have output, for the job being saved
     uint32_t segment_end;   // highest output segment index seen for the current run, plus 1
+    size_t outdated_count;
     bool is_key_in_agent;
     char key_name[NAME_SIZE];    // name of the included operator key, or "" if none
     char unreachable[NAME_SIZE]; // name of an unreachable node that may hold more history, or "" if none
@@ -129,6 +132,29 @@ static int add_members(struct backup *backup)
 
 // ---- jobs ----
 
+// Names each job of which the user has seen a later version or a deletion. A restore signs nothing, so no
+// gate would ask about the version that a dishonest agent has chosen.
+static void find_outdated(struct backup *backup)
+{
+    for (const struct table_job *job = NULL; (job = table_next_job(&backup->table, job));) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        if (!job->active)
+            continue;
+        const struct trust_definition version = {.definition =
+                                                     table_record_as_definition(job->active, &arena),
+                                                 .signer_id = table_record_signer(job->active)};
+        char name[NAME_JOB_SIZE];
+        name_join_job(version.definition.namespace_name, version.definition.name, name);
+        if (transient_is_job(name) || !shown_outranks(&backup->session.trust, &version))
+            continue;
+        print_notice(
+            "warning: the backup has version %llu of %s, but you have seen a later change; repeat it "
+            "on another peer",
+            (unsigned long long)version.definition.version, name_short_job(name));
+        backup->outdated_count++;
+    }
+}
+
 static int add_table(struct backup *backup)
 {
     struct client *client = &backup->session.client;
@@ -142,7 +168,7 @@ static int add_table(struct backup *backup)
         int outcome = table_add(&backup->table, &backup->session.trust.log, reply.is.record, &id);
         if (outcome == 0 || outcome == TABLE_SUPERSEDED)
             archive_add(&backup->writer, ARCHIVE_RECORD, reply.is.record);
-        else if (!inventory_admits(reply.is.record, outcome))
+        else if (!inventory_admits(&backup->inventory, reply.is.record, outcome))
             refusal = outcome;
     }
     RETURN_IF_ERROR(client_end(client));
@@ -150,6 +176,7 @@ static int add_table(struct backup *backup)
         return print_failure(
             "the agent sent an invalid job record (%s); try again, or run the backup on another node",
             table_outcome_text(refusal));
+    find_outdated(backup);
     return COMMAND_DONE;
 }
 
@@ -167,11 +194,14 @@ static void scan_rows(struct backup *backup, const struct envelope *envelope)
             backup->segment_end = MAX_OF(backup->segment_end, list.segments[i].index + 1);
 }
 
-static int add_replies(struct backup *backup, const struct control_request *request)
+// A backup makes a query for each job and run. It asks no worker, because a slow one could delay each query
+// by seconds.
+static int add_replies(struct backup *backup, struct control_request request)
 {
     struct client *client = &backup->session.client;
     struct control_reply reply;
-    client_send(client, request);
+    request.peers_only = true;
+    client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
         struct envelope envelope;
         struct record_id id;
@@ -197,7 +227,7 @@ static int add_output(struct backup *backup, const char *job, const struct hash 
     backup->segment_end = 0;
     do {
         request.from_number = backup->segment_end;
-        status = add_replies(backup, &request);
+        status = add_replies(backup, request);
     } while (status == COMMAND_DONE && backup->segment_end >= request.from_number + SEGMENT_PAGE);
     return status;
 }
@@ -210,7 +240,7 @@ static int add_history(struct backup *backup)
         snprintf(name, sizeof name, "%s/%s", key.namespace_name, key.name);
         backup->output_runs.count = 0;
         RETURN_IF_ERROR(add_replies(
-            backup, &(struct control_request){.kind = CONTROL_BACKUP, .job = name, .limit = DUE_COUNT_MAX}));
+            backup, (struct control_request){.kind = CONTROL_BACKUP, .job = name, .limit = DUE_COUNT_MAX}));
         for (size_t i = 0; i < backup->output_runs.count; i++)
             RETURN_IF_ERROR(add_output(backup, name, &backup->output_runs.items[i]));
     }
@@ -339,7 +369,9 @@ static json_t *summary_document(const struct backup *backup)
 {
     json_t *document = inventory_document(&backup->inventory);
     json_object_set_new(document, "key", document_text_or_null(backup->key_name));
-    json_object_set_new(document, "complete", json_boolean(!backup->unreachable[0]));
+    json_object_set_new(
+        document, "complete",
+        json_boolean(!backup->unreachable[0] && !backup->outdated_count && !backup->inventory.left_out));
     return document;
 }
 

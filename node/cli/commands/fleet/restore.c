@@ -117,7 +117,7 @@ static bool load_table(struct restoring *restoring)
         if (record.data[0] == ENVELOPE_RUN_REQUEST)
             continue; // it would run again
         int outcome = table_add(&restoring->table, &restoring->session.trust.log, record, &id);
-        if (!inventory_admits(record, outcome))
+        if (!inventory_admits(&restoring->inventory, record, outcome))
             return false;
     }
     return true;

@@ -43,8 +43,7 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
         struct answer *answer = answer_new(api->answers, client, request);
         if (!hash_is_zero(&request->cause))
             query = (struct effect_query){.kind = EFFECT_QUERY_CAUSE, .cause = request->cause};
-        // A backup makes a query for each job and run, and one slow worker could delay each by seconds.
-        answer->skips_workers = hash_is_zero(&request->cause) && !request->until_ms;
+        answer->skips_workers = request->peers_only;
         query.job = request->run[0] ? "" : answer->job;
         peer_query_fleet(api->ingest, answer, &query);
     }
