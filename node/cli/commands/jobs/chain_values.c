@@ -108,10 +108,11 @@ static int find_steps(struct chain *chain)
 
 // ---- checking and signing ----
 
-static bool is_declared(const struct chain *chain, const char *entry)
+static bool is_declared(const struct chain *chain, const char *entry, bool counts_foreign)
 {
     for (size_t i = 0; i < chain->step_count; i++)
-        if (parameters_find(chain->jobs[i].definition, entry))
+        if ((counts_foreign || !chain->jobs[i].is_foreign) &&
+            parameters_find(chain->jobs[i].definition, entry))
             return true;
     return false;
 }
@@ -120,7 +121,7 @@ static int check_names(const struct chain *chain)
 {
     const char *entry;
     for (size_t i = 0; (entry = command_line_find_nth(chain->session->signer.line, "param", i)); i++)
-        if (!is_declared(chain, entry))
+        if (!is_declared(chain, entry, true))
             return print_usage("--param %.*s: no job of the chain has this parameter; `katydid show JOB` "
                                "lists them under `params`",
                                (int)strcspn(entry, "="), entry);
@@ -244,8 +245,11 @@ int chain_values_for_run(struct session *session, struct arena *arena, struct ru
         return COMMAND_DONE;
     RETURN_IF_ERROR(find_steps(&chain));
     RETURN_IF_ERROR(check_names(&chain));
+    // A foreign step cannot turn --env into a parameter, which nodes of 1.1 would refuse. But the name of a
+    // --param may be that step's choice, and must not become an undeclared variable.
     for (size_t i = 0; i < chain.set.count; i++)
-        declared_count += is_declared(&chain, chain.set.values[i]);
+        declared_count +=
+            is_declared(&chain, chain.set.values[i], command_line_has(session->signer.line, "param"));
     if (declared_count < chain.set.count)
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, request->namespace_name,
                                    session->view.signed_.definition.user));
