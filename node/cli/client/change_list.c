@@ -85,9 +85,13 @@ static void note_opaque(struct change_list *list, const struct change *change)
         if (is_legible || (size && text[size - 1] != ' '))
             text[size++] = is_legible ? (char)envelope->body.data[at] : ' ';
     }
+    const struct authority_log *log = &list->session->trust.log;
+    const struct public_key *key = authority_log_find_key(log, &envelope->signer);
+    const bool is_verified = key && !envelope_verify(envelope, &log->fleet, key, &(struct record_id){0});
     print_notice("leaving out records of %s that this version cannot read, but an older or newer one may "
-                 "have run; the last contains: %s",
-                 change_signer_name(&list->session->trust, &envelope->signer).text, text);
+                 "have run; the last%s contains: %s",
+                 change_signer_name(&list->session->trust, &envelope->signer).text,
+                 is_verified ? "" : " (unverified)", text);
 }
 
 static int add(struct change_list *list, const struct control_reply *reply, struct place *ret_place)

@@ -57,6 +57,30 @@ class AuditQueue(fleet_case.FleetCase):
         fleet.wait_until(lambda: not store_files.query(self.worker, "SELECT 1 FROM meta WHERE key LIKE 'audit-queue/%'"), 60,
                          "the worker has deleted its copies")
 
+    def test_a_backfill_and_the_resume_of_another_key_work_and_are_listed(self):
+        self.start()
+        self.peer.add("daily", *self.guest, "--node", "w", "--cron", "0 3 * * *", "--timezone", "UTC", "--", "true")
+        self.peer.run("pause", "daily")
+        fleet.wait_until(lambda: "paused" in self.worker.run("jobs").stdout, 60, "the worker has the pause")
+        self.peer.stop()
+        self.worker.run(*self.guest, "resume", "daily")
+        self.worker.run(*self.guest, "run", "daily", "--from", "2020-01-01", "--until", "2020-01-03", status=None)
+        fleet.wait_until(lambda: len(self.worker.ended("daily", "ok")) >= 2, 60, "the backfill has run")
+        self.peer.start()
+        fleet.wait_until(lambda: {"resume", "run"} <= set(self.actions()), 60, "both are listed")
+
+    def test_the_commands_of_a_void_grant_are_reported_as_missing(self):
+        self.start()
+        self.assertEqual(self.peer.run("history").stderr, "")
+        self.peer.stop()
+        self.worker.run(*self.guest, "run", "job", status=None)
+        self.worker.stop()
+        self.peer.start()
+        self.peer.run("key", "rotate", "root", "--head", self.peer.ask("key", "log")[-2]["id"])
+        self.worker.start()
+        fleet.wait_until(lambda: "will lack 1 command" in self.worker.log_text(), 60, "the worker's log says so")
+        self.assertIn("only in that worker's log", self.peer.run("history").stderr)
+
     def test_a_worker_without_a_peer_refuses_what_it_cannot_keep(self):
         self.start()
         self.peer.stop()

@@ -29,13 +29,17 @@ class BadRows(fleet_case.FleetCase):
             answer = fleet.wait_until(lambda: (found := node.ask("history"))["gaps"] and found, 60, "the gap is shown")
             self.assertEqual([(gap["by"], gap["what"]) for gap in answer["gaps"]], [("guest", "unreadable records")])
             self.assertEqual([row["subject"] for row in answer["changes"] if row["action"] == "add"], ["after", "before"])
+            self.assertIn("the last contains: main odd3", node.run("history").stderr)
             self.assertIn("hidden command", node.run("history").stderr)
+            self.assertEqual(answer["old_nodes"], [old.name])
 
     def test_a_foreign_step_vetoes_no_variable_while_a_peer_is_old(self):
         old = self.fleet.first_node(binary=released.binary("1.1.0"))
         new = self.fleet.join("new", old, binary=fleet.BINARY)
         new.add("deploy", "--", "true")
-        new.add("lab/x", "--operator", new.operator("guest", "--namespace", "lab"), "--after", "main/*y", "--", "true")
+        new.add("lab/x", "--operator", guest := new.operator("guest", "--namespace", "lab"), "--after", "main/*y", "--", "true")
+        new.run("run", "deploy", "--env", "A=b", "--wait")
+        new.run("set", "lab/x", "--operator", guest, "--param", "A=")
         new.run("run", "deploy", "--env", "A=b", "--wait")
 
     def test_rows_are_skipped_and_end_with_the_upgrade(self):
@@ -52,6 +56,8 @@ class BadRows(fleet_case.FleetCase):
         node.binary = fleet.BINARY  # only the command line, so far
         self.assertIn("lab/odd", self.fleet.node("new").run("init", "--from", self.fleet.path("old.katydid")).stderr)
         self.assertIn("lab/odd", node.run("backup", self.fleet.path("new.katydid")).stderr)
+        summary = node.ask("backup", self.fleet.path("new.katydid"))
+        self.assertEqual((summary["complete"], summary["records_left_out"]), (False, 2))
         for command in "jobs", "export":
             done = node.run(command, status=fleet.FAILED)
             self.assertIn("backup", done.stdout)

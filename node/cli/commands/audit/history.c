@@ -431,6 +431,42 @@ static void report_void_gap(const struct listing *listing, json_t *gaps)
     print_notice(CHANGE_VOID_GAP_TEXT);
 }
 
+// Returns true if a rotation of the root key has made a grant void.
+static bool has_void_grant(const struct authority_log *log)
+{
+    for (size_t i = 0; i < log->entry_count; i++)
+        if (log->entries[i]->is_void && log->entries[i]->entry.change == AUTHORITY_OPERATOR)
+            return true;
+    return false;
+}
+
+// Names the nodes that are too old to keep every command for the history, and adds them to `names`.
+static int report_old_nodes(const struct listing *listing, json_t *names)
+{
+    enum { NAMED_COUNT_MAX = 10 };
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    struct session *session = listing->list.session;
+    bool has_workers = false;
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    for (struct control_reply reply; client_next(&session->client, CONTROL_REPLY_MEMBER, &reply);) {
+        const struct control_member *node = &reply.is.member;
+        has_workers |= node->is_worker;
+        if (node->state == CONTROL_LEFT || node->has_unknown_features ||
+            !features_predate_1_2(&node->features))
+            continue;
+        if (json_array_size(names) <= NAMED_COUNT_MAX)
+            buffer_add_format(&text, "%s%s", text.size ? ", " : "",
+                              json_array_size(names) < NAMED_COUNT_MAX ? node->name : "and more");
+        json_array_append_new(names, document_text(node->name));
+    }
+    if (text.size)
+        print_notice("a key can hide what it runs on a node older than 1.2; upgrade %.*s", (int)text.size,
+                     (const char *)text.data);
+    if (has_workers && has_void_grant(&session->trust.log))
+        print_notice("what a key with a void grant ran on an offline worker is only in that worker's log");
+    return client_end(&session->client);
+}
+
 int commands_history(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"WHEN", "WHO", "ACTION", "~OF", "DETAIL"};
@@ -465,7 +501,10 @@ int commands_history(const struct command_line *line)
         return print_status(COMMAND_NOT_FOUND,
                             "the history has no job %s; `katydid history` lists all changes",
                             name_short_job(job));
-    RESULT_SHOW(json_pack("{s:O, s:b, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps", gaps),
+    json_auto_t *old_nodes = json_array();
+    RETURN_IF_ERROR(report_old_nodes(&listing, old_nodes));
+    RESULT_SHOW(json_pack("{s:O, s:b, s:O, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps",
+                          gaps, "old_nodes", old_nodes),
                 grid_print_or(&listing.grid, listing.count ? NULL : "no changes match"));
     if (listing.has_more)
         RESULT_HINT(print_notice("there are older changes; see them with --since or --limit"));

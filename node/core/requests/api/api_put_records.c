@@ -139,8 +139,7 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
         return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
     if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
         return "a worker keeps no history of changes, so it takes its jobs, secrets, arguments and variables "
-               "only "
-               "from a peer; repeat this there, or with --url ssh://PEER";
+               "only from a peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";

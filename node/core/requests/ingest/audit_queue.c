@@ -52,17 +52,18 @@ void audit_queue_deinit(struct audit_queue *queue)
 
 // --- the peer's side ---
 
-// Logs the records of an upload, and encodes its receipt.
-static void log_upload(struct self *self, const struct audit_message *upload, struct buffer *out)
+// Logs the records of an upload, and returns its receipt, which points into `ids`.
+static struct audit_message log_upload(struct self *self, const struct audit_message *upload,
+                                       struct hash ids[2 * AUDIT_MESSAGE_COUNT_MAX])
 {
-    struct hash released[AUDIT_MESSAGE_COUNT_MAX], held[AUDIT_MESSAGE_COUNT_MAX];
+    struct hash *released = ids, *held = ids + AUDIT_MESSAGE_COUNT_MAX;
     struct audit_message receipt = {.released = released, .held = held};
     for (size_t i = 0; i < upload->record_count; i++)
         if (audit_gate_on_upload(self, upload->records[i]))
             released[receipt.released_count++] = audit_message_id(upload->records[i]);
         else
             held[receipt.held_count++] = audit_message_id(upload->records[i]);
-    audit_message_encode(&receipt, out);
+    return receipt;
 }
 
 bool audit_queue_on_upload(struct audit_queue *queue, const struct node_id *from, struct bytes body)
@@ -76,7 +77,9 @@ bool audit_queue_on_upload(struct audit_queue *queue, const struct node_id *from
         FIND_BY(queue->receipts, queue->receipt_count, worker, from))
         return true;
     struct audit_queue_receipt receipt = {.worker = *from};
-    log_upload(self, &upload, &receipt.body);
+    struct hash ids[2 * AUDIT_MESSAGE_COUNT_MAX];
+    const struct audit_message message = log_upload(self, &upload, ids);
+    audit_message_encode(&message, &receipt.body);
     receipt.ticket = self->outbox.ticket;
     *APPEND(queue->receipts, queue->receipt_count, queue->receipt_capacity) = receipt;
     audit_queue_settled(queue);
@@ -196,13 +199,14 @@ static bool is_among(const struct hash *id, const struct hash *ids, size_t count
 static void apply_receipt(struct audit_queue *queue, const struct audit_message *receipt)
 {
     struct self *self = queue->net->self;
-    size_t kept_count = 0;
+    size_t kept_count = 0, void_count = 0;
     bool has_held = false, has_space = false;
     for (size_t i = 0; i < queue->count; i++) {
         struct audit_queue_item item = queue->items[i];
         // `key rotate root` can undo the grant of a key. No peer could verify its records.
-        if (is_among(&item.id, receipt->released, receipt->released_count) ||
-            !authority_log_find_operator(&self->authority, &item.signer)) {
+        const bool is_void = !authority_log_find_operator(&self->authority, &item.signer);
+        if (is_void || is_among(&item.id, receipt->released, receipt->released_count)) {
+            void_count += is_void;
             has_space |= item.is_held;
             store(queue, &item, (struct bytes){0});
             buffer_deinit(&item.record);
@@ -216,6 +220,11 @@ static void apply_receipt(struct audit_queue *queue, const struct audit_message 
         has_held |= item.is_held;
         queue->items[kept_count++] = item;
     }
+    if (void_count)
+        outbox_notice(
+            &self->outbox, EFFECT_WARNING,
+            "audit: `history` will lack %zu commands of keys whose grant is void; only this log has them",
+            void_count);
     queue->count = kept_count;
     queue->peer = (struct node_id){0};
     timer_stop(&self->timers, &queue->send_timer);
@@ -259,17 +268,6 @@ static struct node_id choose_peer(const struct audit_queue *queue)
     return (struct node_id){0};
 }
 
-// Logs the upload on this node, which has become a peer.
-static void log_here(struct audit_queue *queue, const struct audit_message *upload)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    struct audit_message receipt;
-    log_upload(queue->net->self, upload, &body);
-    if (!audit_message_decode(buffer_view(&body), &arena, &receipt))
-        apply_receipt(queue, &receipt);
-}
-
 static void send_batch(void *context, struct timeout *timer)
 {
     struct audit_queue *queue = context;
@@ -284,8 +282,10 @@ static void send_batch(void *context, struct timeout *timer)
             break;
         records[upload.record_count++] = buffer_view(&queue->items[i].record);
     }
-    if (upload.record_count && !fleet_is_worker(queue->net->fleet, &self->id)) {
-        log_here(queue, &upload);
+    if (upload.record_count && !fleet_is_worker(queue->net->fleet, &self->id)) { // it has become a peer
+        struct hash ids[2 * AUDIT_MESSAGE_COUNT_MAX];
+        const struct audit_message receipt = log_upload(self, &upload, ids);
+        apply_receipt(queue, &receipt);
         return;
     }
     queue->peer = upload.record_count ? choose_peer(queue) : (struct node_id){0};
