@@ -411,7 +411,8 @@ static struct reason_text render_text(struct rendering rendering, const char *pa
     struct reason_text out = text_of(buffer_view(&rendering.out));
     buffer_deinit(&rendering.out);
 #ifdef KATYDID_TESTING
-    scramble(out.text);
+    if (!rendering.is_command)
+        scramble(out.text);
 #endif
     return out;
 }
