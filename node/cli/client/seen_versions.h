@@ -41,7 +41,7 @@ enum seen_kind { // the numbers are part of the file's format
         21, // by a real path and the node whose subfolder a download has made there; the mark is 1
     SEEN_REMOVED =
         22, // by the record id of a version that was in effect when the user removed its job; the mark is 1
-    // By job, incarnation and signer, the highest version; a zero signer stands for the user's confirmed
+    // By job, incarnation and signer, the highest version; a zero signer stands for the user's own
     // edits. A signer chooses its stamps, so they alone do not show which version is later.
     SEEN_VERSION = 23,
     SEEN_ATTACHED = 24,      // by the hash of attached files that the user has signed; the mark is 1

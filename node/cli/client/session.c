@@ -78,7 +78,7 @@ int session_put(struct session *session)
         views[i] = buffer_view(&session->records[i]);
     int status = COMMAND_DONE;
     if (session->is_printing)
-        sign_print(views, session->record_count);
+        sign_print(&session->trust, views, session->record_count);
     else
         status = sign_put(&session->client, &session->trust, views, session->record_count);
     drop_records(session);

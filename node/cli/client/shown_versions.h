@@ -13,7 +13,7 @@ struct table_record;
 enum shown_source {
     SHOWN_CURRENT, // the agent presents the record as a part of its table
     SHOWN_HISTORY, // `history` lists it
-    // The user has signed it, and the agent has confirmed it. If it is outranked, the user has waived the
+    // The user has signed it, and no agent has refused it. If it is outranked, the user has waived the
     // ranks that were seen so far.
     SHOWN_OWN,
 };

@@ -607,13 +607,15 @@ static int put_batch(struct client *client, const struct trust *trust, const str
         .kind = CONTROL_PUT, .records = records, .record_count = count, .follow = follow, .replicas = true};
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_PUT, &reply)) {
-        reply_count++;
-        if (reply.is.put.outcome == CONTROL_PUT_REFUSED) {
+        if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
             status = print_failure("refused: %s", reply.is.put.text);
-        } else if (reply_count <= count) {
-            shown_add(trust, records[reply_count - 1], SHOWN_OWN);
-        }
+        else if (reply_count < count)
+            shown_add(trust, records[reply_count], SHOWN_OWN);
+        reply_count++;
     }
+    // A record without a reply may take effect too, and the user may rely on that.
+    for (size_t i = reply_count; i < count; i++)
+        shown_add(trust, records[i], SHOWN_OWN);
     const bool has_notice = client->end.exit_status == COMMAND_DONE && client->end.text[0];
     const int end = has_notice && client->has_put_notice ? COMMAND_DONE : client_end(client);
     client->has_put_notice |= has_notice;
@@ -648,7 +650,7 @@ int sign_put(struct client *client, const struct trust *trust, const struct byte
     return status;
 }
 
-void sign_print(const struct bytes *records, size_t count)
+void sign_print(const struct trust *trust, const struct bytes *records, size_t count)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
@@ -656,6 +658,7 @@ void sign_print(const struct bytes *records, size_t count)
         AUTO_FREE char *text = base_alloc(size, 1);
         sodium_bin2base64(text, size, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
         json_array_append_new(list, json_string(text));
+        shown_add(trust, records[i], SHOWN_OWN);
     }
     result_write(json_pack("{s:o}", "records", list));
 }

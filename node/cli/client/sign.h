@@ -96,10 +96,11 @@ int sign_batch_add_removal(struct sign_batch *batch, struct removal *removal) WA
 struct bytes *sign_batch_finish(struct sign_batch *batch, size_t *ret_count);
 
 // Submits the records to the agent and waits until they are durable. Prints one line to stderr for each
-// rejected record, and remembers the others as seen.
+// rejected record, and remembers the others as seen, even without a reply.
 int sign_put(struct client *client, const struct trust *trust, const struct bytes *records,
              size_t count) WARN_UNUSED;
-// Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
-void sign_print(const struct bytes *records, size_t count);
+// Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records, and
+// remembers them as seen.
+void sign_print(const struct trust *trust, const struct bytes *records, size_t count);
 
 #endif

@@ -516,6 +516,19 @@ class Gate(fleet_case.FleetCase):
             node.run("show", name, status=fleet.NOT_FOUND)
             node.add(name, "--", "true")
 
+    def test_a_record_counts_as_seen_unless_it_was_refused(self):
+        node = self.node
+        node.add("bobs", "--operator", node.operator("bob"), "--", "echo", "bobs")
+        node.add("printed", "--", "echo", "old")
+        end = control.field(1, 1) + control.field(2, 1)
+        with control.proxy(node, lambda request: [end + control.field(3, 5)] if request[1] == control.PUT_RECORDS else None):
+            node.run("set", "job", "--", "echo", "second", status=5)
+            node.run("key", "revoke", "bob", status=5)
+        node.run("apply", "-", "--print-records", stdin=node.run("export", "printed").stdout.replace("old", "new"))
+        for job, shown in ("job", "first"), ("bobs", "bobs"), ("printed", "old"):
+            self.refused(shown, "set", job, "--note", "x")
+        self.assertIn("revoked the key of bob", node.run("doctor", status=fleet.FAILED).stdout)
+
     def test_an_edit_outranks_withheld_versions(self):
         node, requests, unchanged = self.node, [], self.node.run("export").stdout
 

@@ -379,6 +379,10 @@ static void print_summary(const struct backup *backup)
 {
     print_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
                  inventory_print(&backup->inventory).text);
+    const struct directory_node *maker =
+        directory_find(&backup->session.directory, &backup->session.trust.node);
+    if (maker) // an ssh host could name any node
+        print_notice("`init --from` will replace node %s, unless you pass --name", maker->name);
     if (backup->inventory.attaching)
         print_notice("the files attached to %s are not backed up: keep their originals",
                      print_count(backup->inventory.attaching, "job").text);

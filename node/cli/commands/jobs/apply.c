@@ -563,7 +563,7 @@ static int put_plan(struct plan *plan)
     AUTO_FREE struct bytes *records = sign_batch_finish(plan->batch, &count);
     if (!plan->session.is_printing)
         return sign_put(&plan->session.client, &plan->session.trust, records, count);
-    sign_print(records, count);
+    sign_print(&plan->session.trust, records, count);
     return COMMAND_DONE;
 }
 
