@@ -52,6 +52,8 @@ struct http_client {
 int http_start_reading(struct http_client *client); // returns 0 or a libuv error
 void http_handle_input(struct http_client *client);
 void http_drop_slow(struct http_client *client); // has `refuse_slow` respond first
+// Disconnects a client that holds a part of a full buffer. `held_size` returns that part in bytes.
+void http_evict(struct http *http, size_t (*held_size)(const struct http_client *client));
 void http_defer(struct http *http); // continues with waiting connections and input in the next loop iteration
 
 #endif

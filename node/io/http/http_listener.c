@@ -1,6 +1,7 @@
 // http_listener.c - the part of the HTTP server that accepts connections and ends overdue ones.
 #include <netinet/tcp.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 
 #include "node/io/http/http_client.h"
@@ -120,6 +121,59 @@ bool http_charge(struct http_client *client, const struct node_id *share, bool i
     client->charge_count +=
         (size_t)MIN_OF(client->parser.content_length, (uint64_t)http->body_size_max) / HTTP_CHARGE_BYTES;
     return !is_limited || !own_count || own_count + charged_count < HTTP_CHARGE_COUNT_MAX;
+}
+
+struct holder { // a client that holds a part of a full buffer
+    struct http_client *client;
+    enum { HOLDER_STRANGER, HOLDER_LIMITED, HOLDER_TRUSTED } class; // the first ones are evicted first
+    struct node_id share;
+    size_t size, age; // bytes; and its place among the clients, from the newest
+};
+
+// Only on a patient server are the other shares trusted no more than the limited ones.
+static struct holder holder_of(struct http_client *client, size_t size, size_t age)
+{
+    struct holder holder = {client, HOLDER_STRANGER, .size = size, .age = age};
+    if (!client->is_trusted)
+        return holder;
+    const bool has_share = client->has_limited_share || client->http->refuse_body;
+    holder.class = has_share ? HOLDER_LIMITED : HOLDER_TRUSTED;
+    holder.share = has_share ? client->share : holder.share;
+    return holder;
+}
+
+// Orders by class and share, and then the longest stalled first.
+static int compare_holders(const void *left, const void *right)
+{
+    const struct holder *a = left, *b = right;
+    const int by_share = memcmp(&a->share, &b->share, sizeof a->share);
+    if (a->class != b->class || by_share)
+        return a->class != b->class ? (int)a->class - (int)b->class : by_share;
+    if (a->client->progress_ms != b->client->progress_ms)
+        return a->client->progress_ms < b->client->progress_ms ? -1 : 1;
+    return (a->age < b->age) - (a->age > b->age);
+}
+
+// Takes the share that holds most. Within it, many slow readers could force out a well-behaved client if the
+// size decided, so the client that has been stalled longest goes.
+void http_evict(struct http *http, size_t (*held_size)(const struct http_client *client))
+{
+    AUTO_FREE struct holder *holders = base_alloc(http->client_count, sizeof *holders);
+    size_t count = 0, chosen = 0, size_max = 0;
+    for (struct http_client *client = http->clients; client; client = client->next) {
+        holders[count] = holder_of(client, held_size(client), count);
+        count += holders[count].size > 0;
+    }
+    assert(count);
+    qsort(holders, count, sizeof *holders, compare_holders);
+    for (size_t i = 0, first = 0, size = 0; i < count && holders[i].class == holders[0].class; i++) {
+        const bool is_first = !node_id_equal(&holders[i].share, &holders[first].share);
+        first = is_first ? i : first;
+        size = (is_first ? 0 : size) + holders[i].size;
+        chosen = size > size_max ? first : chosen;
+        size_max = MAX_OF(size, size_max);
+    }
+    http_drop(holders[chosen].client);
 }
 
 // Connections without a request form a share of their own, so that a stranger's displace no upload.

@@ -127,23 +127,6 @@ static void advance(struct http_client *client)
         http_defer(client->http);
 }
 
-static bool evicts_before(const struct http_client *a, const struct http_client *b)
-{
-    return a->is_trusted != b->is_trusted ? b->is_trusted : a->progress_ms <= b->progress_ms;
-}
-
-// Disconnects the client that has been stalled longest, preferring unauthenticated ones. If the largest
-// buffer were chosen instead, many slow readers could force out a well-behaved client.
-static void evict_client(struct http *http, size_t (*held_size)(const struct http_client *client))
-{
-    struct http_client *first = NULL;
-    for (struct http_client *client = http->clients; client; client = client->next)
-        if (held_size(client) && (!first || evicts_before(client, first)))
-            first = client;
-    assert(first);
-    http_drop(first);
-}
-
 // Writes pending output. Tries a direct write first, which usually succeeds and needs no buffering.
 static void flush(struct http_client *client)
 {
@@ -191,7 +174,7 @@ static void send_output(struct http_client *client, size_t size_before)
     http->unsent_size += client->output.size - size_before;
     flush(client);
     while (http->unsent_size > HTTP_UNSENT_SIZE_MAX)
-        evict_client(http, http_unsent_size);
+        http_evict(http, http_unsent_size);
 }
 
 static void add_head(struct http_client *client, const struct http_head *head)
@@ -570,7 +553,7 @@ void http_handle_input(struct http_client *client)
     if (client->http->refuse_body && !is_dropped(client))
         apply_backpressure(client);
     while (client->http->heads_size > HTTP_HEADS_SIZE_MAX)
-        evict_client(client->http, head_usage_of);
+        http_evict(client->http, head_usage_of);
 }
 
 void http_postpone(struct http_client *client)

@@ -8,7 +8,7 @@
 //   accepts chunks. Beyond 32 KiB, their framing and trailers count as body.
 // - A client that reads nothing for HTTP_STALL_MS is disconnected.
 // - At the connection limit, the oldest unauthenticated client is evicted.
-// - At a buffer limit, unauthenticated clients are evicted first, then the client stalled longest.
+// - At a buffer limit, unauthenticated clients are evicted first, then those of the share that holds most.
 //
 // A *patient* server is for senders that never repeat a request. It applies backpressure at its limits:
 // - New connections wait in the kernel's queue, until a client has finished or has been idle for a while.

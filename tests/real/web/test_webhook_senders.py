@@ -260,6 +260,17 @@ class Senders(fleet_case.FleetCase):
             link.sendall(f"POST {parts.path} HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n".encode())
         self.assertEqual((post(url), post(own)), ((429, "key_busy"), ACCEPTED))
 
+    def test_large_headers_evict_only_the_uploads_of_their_own_share(self):
+        self.node.add("form", "--", "true")
+        form, own = (urllib.parse.urlsplit(url) for url in (self.node.run("hook", "add", "form").stdout.strip(), self.hook("add")))
+        links = []
+        for url, padding in (own, 0), *[(form, 7900)] * 200:
+            links.append(self.enterContext(socket.create_connection((url.hostname, url.port), 60)))
+            links[-1].sendall(f"POST {url.path} HTTP/1.1\r\nX: {'x' * padding}\r\nContent-Length: 2\r\n\r\n[".encode())
+        self.assertTrue(select.select(links, [], [], 60)[0], "no connection was evicted")
+        links[0].sendall(b"]")
+        self.assertEqual(links[0].recv(12), b"HTTP/1.1 202")
+
     def test_slow_uploads_hold_up_only_their_own_job(self):
         self.check_slow_uploads([900_000] * 12 + [0] * 258)
 
