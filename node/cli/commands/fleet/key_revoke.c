@@ -24,10 +24,10 @@
 // ---- selecting the key ----
 
 enum {
-    ADOPTION_MS = 10000, // longest delay of the revocation for the sake of --adopt
+    ADOPTION_MS = 10000,     // longest delay of the revocation for the sake of --adopt
+    BATCH_LISTING_MS = 3000, // longest delay of the report for the sake of the key's batches
     // What is adopted counts towards the user's share of the audit log. So one command takes over this part
-    // of
-    // --store-size from a restricted key, which is half of what a share has left when `status` warns.
+    // of --store-size from a restricted key, which is half of what a share has left when `status` warns.
     ADOPTION_STORE_PARTS = 32,
     // And at most this, whatever the agent says, because other peers may be smaller. It holds the 1,000 jobs
     // that such a key may have by default.
@@ -396,8 +396,19 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
                                       .was_revoked = was_revoked(revoking),
                                       .until_ms = clock_now_ms() + BATCHES_TASK_STOP_MS,
                                       .room_bytes = revoking->room_bytes};
+    // The key chooses the number of batches, and each takes a query. A repeated --adopt has no urgent report.
+    const uint64_t until_ms = revoking->is_revoked
+                                  ? UINT64_MAX
+                                  : (revoking->adopts ? orphans.until_ms : clock_now_ms()) + BATCH_LISTING_MS;
+    size_t late_count = 0;
     for (void *at = json_object_iter(batches); at; at = json_object_iter_next(batches, at)) {
         const char *batch = json_object_iter_key(at);
+        if (clock_now_ms() > until_ms) {
+            late_count++;
+            json_array_append_new(revoking->adopts ? revoking->not_adopted : revoking->batches,
+                                  document_text(name_short_job(batch)));
+            continue;
+        }
         orphans.has_rest = false;
         const bool has_failed = batches_adopt(line, batch, &orphans) != COMMAND_DONE || orphans.has_rest;
         revoking->has_rest |= orphans.has_rest;
@@ -406,6 +417,10 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
             json_array_append_new(has_failed && revoking->adopts ? revoking->not_adopted : revoking->batches,
                                   document_text(name_short_job(batch)));
     }
+    if (late_count)
+        print_notice("%zu batches were not examined in time, so they are listed even if they have ended%s",
+                     late_count, revoking->adopts ? "; repeat this command to adopt them" : "");
+    revoking->has_refusal |= late_count && revoking->adopts;
     return client_end(client) == COMMAND_DONE;
 }
 

@@ -1,6 +1,9 @@
 #include "node/core/requests/api/problem_list.h"
 
+#include "crdt/fair_share.h"
 #include "node/core/fleet/membership/fleet_membership.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/api/api.h"
 #include "proto/base/bytes.h"
 #include "proto/base/sorted_array.h"
@@ -18,22 +21,42 @@ struct control_problem problem_about_node(const struct api *api, const struct no
     return problem_about(CONTROL_OF_NODE, fleet_node_name(api->fleet, id));
 }
 
-static void set_line(struct problems *problems, size_t at, struct control_problem finding,
+static enum problem_group group_of(const struct api *api, struct control_problem finding)
+{
+    if (finding.topic == CONTROL_OF_NODE)
+        return PROBLEM_OF_NODE;
+    const struct job *job = finding.topic == CONTROL_OF_JOB ? jobs_find(api->jobs, finding.subject) : NULL;
+    if (!job || !job->row || !job->row->active)
+        return PROBLEM_OTHER;
+    const struct node_id signer = table_record_signer(job->row->active);
+    return share_key_is_restricted(&api->self->authority, &signer) ? PROBLEM_OF_RESTRICTED_JOB
+                                                                   : PROBLEM_OTHER;
+}
+
+static void set_line(struct problem_list *found, size_t at, struct control_problem finding,
                      const struct reason *reason)
 {
+    struct problems *problems = found->problems;
     problems->reasons[at] = *reason;
     problems->list[at] = finding.text = problems->reasons[at].packed;
     problems->findings[at] = finding;
+    found->groups[at] = group_of(found->api, finding);
 }
 
-// Returns the last line about a node if those fill more than half of the list, otherwise 0.
-static size_t find_surplus(const struct problems *problems)
+// Returns the line that gives way to a problem of `group`, or 0. Restricted keys' jobs keep a quarter of
+// the list and nodes keep half, because neither may hide the other jobs.
+static size_t find_surplus(const struct problem_list *found, enum problem_group group)
 {
-    size_t count = 0, last = 0;
-    for (size_t i = 0; i < problems->count; i++)
-        if (problems->findings[i].topic == CONTROL_OF_NODE && ++count > PROBLEMS_COUNT_MAX / 2)
-            last = i;
-    return last;
+    size_t counts[PROBLEM_GROUP_COUNT] = {0}, last[PROBLEM_GROUP_COUNT] = {0};
+    for (size_t i = 0; i < found->problems->count; i++) {
+        counts[found->groups[i]]++;
+        last[found->groups[i]] = i;
+    }
+    if (group != PROBLEM_OF_RESTRICTED_JOB && counts[PROBLEM_OF_RESTRICTED_JOB] > PROBLEMS_COUNT_MAX / 4)
+        return last[PROBLEM_OF_RESTRICTED_JOB];
+    return group != PROBLEM_OF_NODE && counts[PROBLEM_OF_NODE] > PROBLEMS_COUNT_MAX / 2
+               ? last[PROBLEM_OF_NODE]
+               : 0;
 }
 
 void problem_add(struct problem_list *found, struct control_problem finding, struct reason reason)
@@ -46,15 +69,14 @@ void problem_add(struct problem_list *found, struct control_problem finding, str
         if (strcmp(problems->list[i], reason.packed) == 0)
             return; // already listed, for example because several jobs have the same problem
     if (problems->count < PROBLEMS_COUNT_MAX - 1) {
-        set_line(problems, problems->count++, finding, &reason);
+        set_line(found, problems->count++, finding, &reason);
         return;
     }
-    // Many offline devices must not hide the jobs
-    const size_t surplus = finding.topic == CONTROL_OF_NODE ? 0 : find_surplus(problems);
+    const size_t surplus = find_surplus(found, group_of(found->api, finding));
     *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
         short_hash(key, bytes_of_text(surplus ? problems->list[surplus] : reason.packed));
     if (surplus)
-        set_line(problems, surplus, finding, &reason);
+        set_line(found, surplus, finding, &reason);
 }
 
 void problem_list_finish(struct problem_list *found)
@@ -66,6 +88,6 @@ void problem_list_finish(struct problem_list *found)
         count += found->unlisted[i] != found->unlisted[i - 1];
     const struct reason more = reason_make(REASON_FINDING_MORE, count);
     if (count)
-        set_line(found->problems, found->problems->count++, problem_about(CONTROL_OF_MORE, ""), &more);
+        set_line(found, found->problems->count++, problem_about(CONTROL_OF_MORE, ""), &more);
     free(found->unlisted);
 }

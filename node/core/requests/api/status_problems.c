@@ -657,7 +657,7 @@ static void find_lost_jobs(const struct api *api, struct problem_list *found)
 
 void problems_find(const struct api *api, const struct answer *status, struct problems *ret)
 {
-    struct problem_list found = {.problems = ret};
+    struct problem_list found = {.api = api, .problems = ret};
     *ret = (struct problems){0};
     if (find_excluded(api, &found))
         return;

@@ -1,0 +1,41 @@
+# test_crowded_reports.py - however much work a restricted key makes, the owner's reports show the rest in time.
+import time
+
+import control
+import fleet
+import fleet_case
+
+BATCHES = 27  # enum control_request_kind
+
+
+class CrowdedReports(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.guest = "--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)
+
+    def test_status_lists_the_failure_of_another_key(self):
+        names = [*(f"lab/j{i}" for i in range(18)), "zoo/backup"]
+        for name in names:
+            self.node.add(name, *self.guest * name.startswith("lab"), "--", "false")
+            self.node.run("run", name, "--wait", status=fleet.FAILED)
+        fleet.wait_until(lambda: "and 4 more" in self.node.status()["problems"], 60, "all have failed")
+        self.assertIn("zoo/backup", str(self.node.status()["problems"]))
+
+    def test_key_revoke_examines_batches_only_for_a_while(self):
+        for name in "abcd":
+            self.node.run("submit", *self.guest, "--batch", f"lab/{name}", *fleet.USER, "-n", "--", "sleep", "999")
+        asked = []
+
+        def delay(request):
+            if request[1] == BATCHES:
+                asked.append(request)
+                time.sleep(1.6)
+
+        with control.proxy(self.node, delay):
+            answer = self.node.ask("key", "revoke", "guest")
+        self.assertEqual(sorted(answer["batches"]), [f"lab/{name}" for name in "abcd"])
+        self.assertLessEqual(len(asked), 2)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
