@@ -69,6 +69,14 @@ class AuditQueue(fleet_case.FleetCase):
         self.peer.start()
         fleet.wait_until(lambda: {"resume", "run"} <= set(self.actions()), 60, "both are listed")
 
+    def test_a_retry_that_names_files_needs_a_peer(self):
+        self.start()
+        self.peer.add("make", "--node", "w", "--collect", "out", "--", "touch", "out")
+        self.peer.add("use", "--node", "w", "--after", "make", "--upstream-files", "--", "false")
+        self.peer.run("run", "make", "--wait")
+        fleet.wait_until(lambda: self.worker.ended("use", "failed"), 60, "the step has failed")
+        self.assertIn("only from a peer", " ".join(self.worker.run("retry", "use", "--accept", "all", status=fleet.FAILED).stderr.split()))
+
     def test_the_commands_of_a_void_grant_are_reported_as_missing(self):
         self.start()
         self.assertEqual(self.peer.run("history").stderr, "")

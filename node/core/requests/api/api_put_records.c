@@ -125,7 +125,7 @@ static bool brings_own_command(const struct api *api, struct bytes record)
     }
     if (envelope.kind != ENVELOPE_RUN_REQUEST || run_request_decode(envelope.body, &arena, &request))
         return false;
-    return run_request_changes_command(&request) ||
+    return run_request_changes_command(&request) || run_request_names_content(&request) ||
            (parameters_open(request.parameters, &arena, &set) && set.overridden.size);
 }
 
@@ -138,8 +138,8 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
     if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
         return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
     if (fleet_is_worker(api->fleet, &api->self->id) && brings_own_command(api, record))
-        return "a worker keeps no history of changes, so it takes its jobs, secrets, arguments and variables "
-               "only from a peer; repeat this there, or with --url ssh://PEER";
+        return "a worker keeps no history of changes, so it takes its jobs, secrets, files, arguments and "
+               "variables only from a peer; repeat this there, or with --url ssh://PEER";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
