@@ -9,7 +9,7 @@ import { Outcome, ReadOnly, useOperator, useSigning, withoutFileName } from "./o
 import { linkTo } from "./route.js";
 import { count, shortJob, time } from "./format.js";
 
-const CHANGE_COUNT = 50, MORE_FACTOR = 4, OPEN_LINE_COUNT_MAX = 6;
+const CHANGE_COUNT = 50, MORE_FACTOR = 4, OPEN_LINE_COUNT_MAX = 6, DATED_MS = 60000;
 const VERSION_ACTIONS = ["add", "edit", "rm"], JOB_ACTIONS = [...VERSION_ACTIONS, "pause", "resume", "run"];
 
 async function loadChanges(job, limit, signal) {
@@ -55,15 +55,25 @@ export function Revert({ job, revert, onClose, staysInView }) {
     );
 }
 
-function Change({ change: { arrived, by, key, action, subject, version, verified, detail, diff }, revert }) {
+// Returns the marks that `katydid history` gives a change.
+function marksOf({ at, arrived, verified, superseded, after_revocation }) {
+    const isDated = at && arrived && Math.abs(Date.parse(at) - Date.parse(arrived)) > DATED_MS;
+    return [after_revocation && "after revocation", superseded && "superseded", isDated && `dated ${time(Date.parse(at), nowMs())}`,
+        !verified && "signature not checked"].filter(Boolean);
+}
+
+function Change({ change, revert }) {
+    const { arrived, by, key, action, subject, version, detail, diff, beyond_diff: rest } = change, marks = marksOf(change);
     const [chosen, setChosen] = useState(), lineCount = diff?.trimEnd().split("\n").length, isFolded = lineCount > OPEN_LINE_COUNT_MAX;
+    const summary = !diff || isFolded ? detail : "";
     return (
         <li>
             <span class="quiet">{arrived && time(Date.parse(arrived), nowMs())} <span title={`key ${key}`}>by {by}</span></span>
             <div>
                 {revert && <button class="link" aria-expanded={Boolean(chosen)} onClick={() => setChosen(chosen ? undefined : revert)}>{revert.label}…</button>}
                 <strong>{action}</strong> {JOB_ACTIONS.includes(action) ? <a href={linkTo("history", subject)}>{subject}</a> : subject !== action && subject}{" "}
-                <span class="quiet">{[version && `version ${version}`, (!diff || isFolded) && detail, !verified && "signature not checked"].filter(Boolean).join("; ")}</span>
+                {marks.length > 0 && <strong>({marks.join("; ")}) </strong>}
+                <span class="quiet">{[version && `version ${version}`, summary, !summary.endsWith(rest) && rest.trim()].filter(Boolean).join("; ")}</span>
                 {diff && (isFolded ? <details><summary>{count(lineCount, "line")}</summary><Diff text={diff} /></details> : <Diff text={diff} />)}
                 {chosen && <Revert job={subject} revert={chosen} onClose={() => setChosen()} />}
             </div>

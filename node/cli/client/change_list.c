@@ -49,6 +49,15 @@ struct print_text change_signer_name(const struct trust *trust, const struct nod
                : print_format("%.8s (no grant)", print_hex(signer, 4).text);
 }
 
+bool change_signer_has_namesake(const struct authority_log *log, const struct node_id *signer)
+{
+    const struct authority_log_operator *own = authority_log_find_operator(log, signer);
+    for (size_t i = 0; own && i < log->operator_count; i++)
+        if (&log->operators[i] != own && strcmp(log->operators[i].name, own->name) == 0)
+            return true;
+    return false;
+}
+
 struct place { // in the order of a list
     int64_t arrived_ms;
     struct audit_key key;
@@ -66,8 +75,8 @@ static int compare(struct place a, struct place b)
     return memcmp(&a.key, &b.key, sizeof a.key);
 }
 
-// Adds a gap for an entry that this version cannot read, and prints its legible text. That is done for the
-// newest one of each signer.
+// Adds a gap for an entry that this version cannot read, and prints its legible text. Unless the list
+// `prints_all_opaque`, that is only the start of each signer's newest one.
 static void note_opaque(struct change_list *list, const struct change *change)
 {
     enum { TEXT_SIZE_MAX = 1000 };
@@ -75,12 +84,16 @@ static void note_opaque(struct change_list *list, const struct change *change)
     const struct audit_gap gap = {
         envelope->signer, CHANGE_LIST_OPAQUE,
         audit_key_at(change->arrived_ms ? stamp_of_wall_ms(change->arrived_ms) : change->entry.stamp)};
+    bool is_newest = true;
     for (size_t at = 0; at < list->gaps.size; at += sizeof gap)
-        if (memcmp(list->gaps.data + at, &gap, offsetof(struct audit_gap, last)) == 0)
-            return;
-    buffer_add(&list->gaps, &gap, sizeof gap);
-    char text[TEXT_SIZE_MAX + 1] = "";
-    for (size_t at = 0, size = 0; at < envelope->body.size && size < TEXT_SIZE_MAX; at++) {
+        is_newest &= memcmp(list->gaps.data + at, &gap, offsetof(struct audit_gap, last)) != 0;
+    if (is_newest)
+        buffer_add(&list->gaps, &gap, sizeof gap);
+    else if (!list->prints_all_opaque)
+        return;
+    AUTO_FREE char *text = base_alloc(envelope->body.size + 1, 1);
+    for (size_t at = 0, size = 0;
+         at < envelope->body.size && (size < TEXT_SIZE_MAX || list->prints_all_opaque); at++) {
         const bool is_legible = envelope->body.data[at] > ' ' && envelope->body.data[at] <= '~';
         if (is_legible || (size && text[size - 1] != ' '))
             text[size++] = is_legible ? (char)envelope->body.data[at] : ' ';
@@ -88,10 +101,12 @@ static void note_opaque(struct change_list *list, const struct change *change)
     const struct authority_log *log = &list->session->trust.log;
     const struct public_key *key = authority_log_find_key(log, &envelope->signer);
     const bool is_verified = key && !envelope_verify(envelope, &log->fleet, key, &(struct record_id){0});
-    print_notice("leaving out records of %s that this version cannot read, but an older or newer one may "
-                 "have run; the last%s contains: %s",
-                 change_signer_name(&list->session->trust, &envelope->signer).text,
-                 is_verified ? "" : " (unverified)", text);
+    print_notice(
+        "leaving out records of %s that this version cannot read, but an older or newer one may have "
+        "run; %s%s contains: %s",
+        change_signer_name(&list->session->trust, &envelope->signer).text,
+        list->prints_all_opaque ? "one" : "`katydid history --diff` prints all, and the last",
+        is_verified ? "" : " (unverified)", text);
 }
 
 static int add(struct change_list *list, const struct control_reply *reply, struct place *ret_place)

@@ -20,9 +20,10 @@ struct change {
 
 struct change_list { // set the members before `items`, and zero the rest
     struct session *session;
-    const char *subject; // a job, or "" for everything
-    bool is_by_arrival;  // instead of by the time that the signer claims
-    bool is_search;      // pages start with one entry and double, as the reader may stop early
+    const char *subject;    // a job, or "" for everything
+    bool is_by_arrival;     // instead of by the time that the signer claims
+    bool is_search;         // pages start with one entry and double, as the reader may stop early
+    bool prints_all_opaque; // the legible text of each entry that this version cannot read
     // Selects the entries, before they are verified; NULL takes all
     bool (*is_wanted)(void *context, const struct change *change);
     void *context;
@@ -51,6 +52,8 @@ int change_list_get(struct change_list *list, size_t index, const struct change 
 // Names a key without a valid grant by its id, because a thief can sign void grants with any name at any
 // time.
 struct print_text change_signer_name(const struct trust *trust, const struct node_id *signer);
+// Returns true if another key, which may be revoked, has the same name.
+bool change_signer_has_namesake(const struct authority_log *log, const struct node_id *signer);
 // Returns true for a present or former root or recovery key of the active chain.
 bool change_signer_is_root(const struct authority_log *log, const struct node_id *signer);
 // Returns true if `text` is the first 4 or more hexadecimal digits of the id.

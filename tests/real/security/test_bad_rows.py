@@ -1,4 +1,5 @@
 # test_bad_rows.py - a record that version 1.1.0 stored without permission disables no command.
+import re
 import subprocess
 
 import fleet
@@ -32,6 +33,14 @@ class BadRows(fleet_case.FleetCase):
             self.assertIn("the last contains: main odd3", node.run("history").stderr)
             self.assertIn("hidden command", node.run("history").stderr)
             self.assertEqual(answer["old_nodes"], [old.name])
+        self.assertEqual(re.findall(r"main (odd\d).*[A-D]{30000}", new.run("history", "--diff").stderr), ["odd3", "odd2", "odd1", "odd0"])
+        self.assertFalse(new.ask("backup", self.fleet.path("whole"), "--history")["complete"])
+        again = self.fleet.node("again")
+        again.run("init", "--from", self.fleet.path("whole"), "--name", "again")
+        old.stop()
+        new.stop()
+        again.start()
+        self.assertTrue(again.ask("history")["gaps"])
 
     def test_a_foreign_step_vetoes_no_variable_while_a_peer_is_old(self):
         old = self.fleet.first_node(binary=released.binary("1.1.0"))

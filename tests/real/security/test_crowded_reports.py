@@ -5,7 +5,8 @@ import control
 import fleet
 import fleet_case
 
-BATCHES = 27  # enum control_request_kind
+JOB, BATCHES = 6, 27  # enum control_request_kind
+LOCAL_FIELD = 15
 
 
 class CrowdedReports(fleet_case.FleetCase):
@@ -20,6 +21,20 @@ class CrowdedReports(fleet_case.FleetCase):
             self.node.run("run", name, "--wait", status=fleet.FAILED)
         fleet.wait_until(lambda: "and 4 more" in self.node.status()["problems"], 60, "all have failed")
         self.assertIn("zoo/backup", str(self.node.status()["problems"]))
+
+    def test_history_asks_no_other_node_about_a_job(self):
+        self.node.add("lab/job", *self.guest, "--", "true")
+        requests = []
+        with control.proxy(self.node, requests.append):
+            self.node.run("history")
+        self.assertEqual([request.get(LOCAL_FIELD) for request in requests if request[1] == JOB], [1])
+
+    def test_history_tells_keys_of_one_name_apart(self):
+        self.node.add("lab/job", *self.guest, "--", "true")
+        self.node.run("key", "revoke", "guest")
+        self.node.run("key", "grant", "-", stdin=self.node.run("key", "request", "guest", "--out", self.fleet.path("second.key")).stdout)
+        key = self.node.ask("history", "lab/job")["changes"][0]["key"]
+        self.assertIn(f"guest ({key[:8]})", self.node.run("history", "lab/job").stdout)
 
     def test_key_revoke_examines_batches_only_for_a_while(self):
         for name in "abcd":

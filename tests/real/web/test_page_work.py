@@ -190,6 +190,9 @@ class Work(fleet_case.FleetCase):
         self.click("History")
         tab.page("click", "text=Revert to version 1… >> nth=-1")  # from before the deletion
         tab.wait(".revert", "- note: first")
+        self.nas.run("exec", "-n", "--node", "nas", *fleet.USER, "--", "true")
+        tab.go("#/history")
+        tab.wait(".changes li", r"\A.*exec on nas")  # which its short diff lacks
 
     def check_graph(self):
         tab = self.tab

@@ -641,7 +641,8 @@ void change_text_of_authority(struct session *session, const struct authority_en
     case AUTHORITY_OPERATOR:
         out->action = "key grant";
         snprintf(out->subject, sizeof out->subject, "%s", entry->operator_.name);
-        if (!authority_log_find_operator(&session->trust.log, &granted)) // its changes are listed by id
+        if (!authority_log_find_operator(&session->trust.log, &granted) ||
+            change_signer_has_namesake(&session->trust.log, &granted)) // its changes are listed by id
             SAY(out, "key %s", print_hex(&granted, 4).text);
         say_words(out, "may ", scope->actions, scope->action_count);
         say_words(out, "in ", scope->namespaces, scope->namespace_count);

@@ -18,9 +18,9 @@
 enum { LIMIT_DEFAULT = 50, ROW_SPAN_MS = 60 * 1000 };
 enum { START_SPAN_MS = 2000 };      // between a definition and the request in its row
 enum { START_DISTANCE_MAX = 4000 }; // entries that are searched for the definitions of a request's job
-// With --brief, the details of all rows share this size in JSON, and so do their diffs. The whole must fit
-// HTTP_UNSENT_SIZE_MAX.
-enum { BRIEF_SIZE = 512 * 1024, BRIEF_TEXT_SIZE_MIN = 256 };
+// With --brief, the details of all rows share this size in JSON, and so does each other long text. All must
+// fit HTTP_UNSENT_SIZE_MAX.
+enum { BRIEF_SIZE = 384 * 1024, BRIEF_TEXT_SIZE_MIN = 256 };
 
 struct root_change {    // an entry of the authority log
     size_t index;       // in that log
@@ -116,13 +116,20 @@ static json_t *text_document(const struct listing *listing, struct bytes text)
     return document;
 }
 
+// Returns the part of a row's detail that is shown beside its diff, which lacks it.
+static struct bytes beyond_diff(const struct change_text *text)
+{
+    const size_t at = text->version && text->diff ? text->revived_at : 0;
+    return bytes_of(text->detail.size ? text->detail.data + at : (const uint8_t *)"", text->detail.size - at);
+}
+
 static json_t *row_document(const struct listing *listing, const struct change *change,
                             const struct change_text *text, const char *name)
 {
     const struct node_id *signer = &change->entry.envelope.signer;
     const struct hash *input = &change->entry.private_hash;
     return json_pack(
-        "{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:b, s:b}", "at",
+        "{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:b, s:b, s:o}", "at",
         document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
         document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject, "version",
         text->version ? document_number(text->version) : json_null(), "record",
@@ -132,7 +139,8 @@ static json_t *row_document(const struct listing *listing, const struct change *
         text->diff && text->diff[0] ? text_document(listing, bytes_of_text(text->diff)) : json_null(),
         "arrived", document_time(change->arrived_ms), "input_hash",
         hash_is_zero(input) ? json_null() : document_hex(input, HASH_SIZE), "superseded", text->has_lost,
-        "after_revocation", is_after_revocation(listing, change));
+        "after_revocation", is_after_revocation(listing, change), "beyond_diff",
+        text_document(listing, beyond_diff(text)));
 }
 
 static void print_row(struct listing *listing, const struct change *change, const struct change_text *text,
@@ -162,22 +170,26 @@ static void print_row(struct listing *listing, const struct change *change, cons
     if (!listing->prints_diffs)
         return;
     const bool is_version = text->version && text->diff;
+    const struct bytes rest = beyond_diff(text);
     AUTO_FREE char *head =
-        print_new("version %s, record %s%.*s", version.text, print_hex(&change->id, 4).text,
-                  (int)(text->detail.size - text->revived_at), detail + text->revived_at);
+        print_new("%s%sversion %s, record %s%.*s", dated, change->is_verified ? "" : doubt, version.text,
+                  print_hex(&change->id, 4).text, (int)rest.size, (const char *)rest.data);
     print_line("%s  %s  %s %s  %s", when.text, name, action.text, text->subject, is_version ? head : words);
     printf("%s\n", text->diff ? text->diff : "");
 }
 
 static void add_row(struct listing *listing, const struct change *change, const struct change_text *text)
 {
-    const struct print_text name =
-        change_signer_name(&listing->list.session->trust, &change->entry.envelope.signer);
+    const struct node_id *signer = &change->entry.envelope.signer;
+    const struct print_text name = change_signer_name(&listing->list.session->trust, signer),
+                            shown = change_signer_has_namesake(&listing->list.session->trust.log, signer)
+                                        ? print_format("%s (%s)", name.text, print_hex(signer, 4).text)
+                                        : name;
     listing->count++;
     if (change->is_verified)
         shown_add(&listing->list.session->trust, change->entry.envelope.raw, SHOWN_HISTORY);
     RESULT_ADD(listing->rows, row_document(listing, change, text, name.text),
-               print_row(listing, change, text, name.text));
+               print_row(listing, change, text, shown.text));
 }
 
 // Returns the time that the signer claims, or 0 if this kind of entry has none.
@@ -480,6 +492,7 @@ int commands_history(const struct command_line *line)
                               .rows = json_array(),
                               .prints_diffs = command_line_has(line, "diff"),
                               .is_brief = command_line_has(line, "brief")};
+    listing.list.prints_all_opaque = listing.prints_diffs && !listing.is_brief;
     grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
     if (line->argument_count)
         RETURN_IF_ERROR(job_view_name(line->arguments[0], job));

@@ -25,7 +25,7 @@ static struct hash hash_version(const struct envelope *envelope)
 
 static int ask_agent(struct client *client, const char *job, struct present_state *ret)
 {
-    const struct control_request request = {.kind = CONTROL_JOB, .job = job, .owner_only = true};
+    const struct control_request request = {.kind = CONTROL_JOB, .job = job, .local = true};
     struct control_reply reply;
     struct envelope envelope;
     *ret = (struct present_state){.is_reached = !client_find(client, &request, CONTROL_REPLY_JOB, &reply)};

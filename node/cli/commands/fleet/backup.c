@@ -46,7 +46,7 @@ struct backup {
     struct ids output_runs; // ids of the runs that have output, for the job being saved
     uint32_t segment_end;   // highest output segment index seen for the current run, plus 1
     size_t outdated_count;
-    bool is_key_in_agent;
+    bool is_key_in_agent, lacks_changes;
     char key_name[NAME_SIZE];    // name of the included operator key, or "" if none
     char unreachable[NAME_SIZE]; // name of an unreachable node that may hold more history, or "" if none
 };
@@ -254,17 +254,24 @@ static void add_time(struct backup *backup, enum archive_kind kind, int64_t wall
     archive_add(&backup->writer, kind, bytes_of(item, sizeof item));
 }
 
+static int64_t last_gap_ms(const struct change_list *list)
+{
+    int64_t last_ms = 0;
+    for (struct reader gaps = reader_of(buffer_view(&list->gaps)); reader_has_more(&gaps);) {
+        struct audit_gap gap;
+        reader_copy(&gaps, &gap, sizeof gap);
+        last_ms = MAX_OF(last_ms, stamp_wall_ms(audit_key_stamp(&gap.last)));
+    }
+    return last_ms;
+}
+
 static int find_last_gap(struct backup *backup, int64_t *ret_ms)
 {
     CLEANUP(change_list_deinit)
     struct change_list list = {&backup->session, .subject = "", .is_by_arrival = true};
     RETURN_IF_ERROR(change_list_refresh(&list));
-    *ret_ms = backup->session.client.end.text[0] ? clock_wall_ms() : 0; // the agent doubts that it has all
-    for (struct reader gaps = reader_of(buffer_view(&list.gaps)); reader_has_more(&gaps);) {
-        struct audit_gap gap;
-        reader_copy(&gaps, &gap, sizeof gap);
-        *ret_ms = MAX_OF(*ret_ms, stamp_wall_ms(audit_key_stamp(&gap.last)));
-    }
+    const bool has_doubt = backup->session.client.end.text[0]; // the agent may not have all
+    *ret_ms = MAX_OF(has_doubt ? clock_wall_ms() : 0, last_gap_ms(&list));
     return COMMAND_DONE;
 }
 
@@ -282,6 +289,8 @@ static int add_changes(struct backup *backup)
             add_time(backup, ARCHIVE_ARRIVAL, page.items[i]->arrived_ms);
             archive_add(&backup->writer, ARCHIVE_CHANGE, page.items[i]->entry.envelope.raw);
         }
+        gap_ms = MAX_OF(gap_ms, last_gap_ms(&page)); // entries that this version cannot read
+        backup->lacks_changes |= page.gaps.size > 0;
         next.is_complete = page.is_complete;
         next.cursor = page.cursor;
         next.cursor_ms = page.cursor_ms;
@@ -303,6 +312,8 @@ static int write_all(struct backup *backup, FILE *file, const char *passphrase)
     if (command_line_has(backup->line, "history")) {
         RETURN_IF_ERROR(add_history(backup));
         if (add_changes(backup) != COMMAND_DONE) // an agent of 1.0 has none
+            backup->lacks_changes = true;
+        if (backup->lacks_changes)
             print_notice("the backup lacks changes that `katydid history` would show");
     }
     archive_end(&backup->writer);
@@ -369,9 +380,9 @@ static json_t *summary_document(const struct backup *backup)
 {
     json_t *document = inventory_document(&backup->inventory);
     json_object_set_new(document, "key", document_text_or_null(backup->key_name));
-    json_object_set_new(
-        document, "complete",
-        json_boolean(!backup->unreachable[0] && !backup->outdated_count && !backup->inventory.left_out));
+    json_object_set_new(document, "complete",
+                        json_boolean(!backup->unreachable[0] && !backup->outdated_count &&
+                                     !backup->lacks_changes && !backup->inventory.left_out));
     return document;
 }
 
