@@ -170,6 +170,23 @@ static int check_count(const struct command_line *line)
     return 0;
 }
 
+const char *command_line_peek(const struct command_table *table, int argc, char **argv, const char *name)
+{
+    struct words words = {.items = (const char *const *)argv, .count = (size_t)argc, .at = 1};
+    const struct command *command = NULL;
+    for (; words.at < words.count && strcmp(argv[words.at], "--") != 0; words.at++) {
+        const char *word = argv[words.at], *equals = strchr(word, '=');
+        const struct command_option *option = word[0] == '-' && word[1] ? find_option(&words, command) : NULL;
+        command = command || word[0] == '-' ? command : command_find(table, word);
+        if (!option || !option->argument)
+            continue;
+        const char *value = equals ? equals + 1 : argv[++words.at];
+        if (strcmp(option->name, name) == 0)
+            return value;
+    }
+    return NULL;
+}
+
 int command_line_parse(const struct command_table *table, int argc, char **argv,
                        struct command_line *ret_line)
 {

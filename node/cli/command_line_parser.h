@@ -32,6 +32,9 @@ struct command_line {
 // both cases.
 int command_line_parse(const struct command_table *table, int argc, char **argv,
                        struct command_line *ret_line);
+// Returns the value of the option `name` in a line that only a later version may be able to parse, or NULL.
+// Prints nothing, and takes an unknown option for a flag.
+const char *command_line_peek(const struct command_table *table, int argc, char **argv, const char *name);
 void command_line_deinit(struct command_line *line);
 
 // Returns the option's value (the first, if it is repeated), "" for a flag that is set, or NULL if the option

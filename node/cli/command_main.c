@@ -20,7 +20,6 @@
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/watch/watch_process.h"
-#include "proto/base/text.h"
 
 static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_batches,
                                                      &command_history, &command_program};
@@ -36,11 +35,9 @@ static int flush_output(int status)
 
 // Lets the program of `katydid upgrade` run the command. This version may be unable to parse it, so only
 // --dir is read.
-static void defer_to_upgrade(char **argv)
+static void defer_to_upgrade(int argc, char **argv)
 {
-    const char *given = NULL;
-    for (char **word = argv; *word && strcmp(*word, "--") != 0 && !given; word++)
-        given = strcmp(*word, "--dir") == 0 ? word[1] : text_after(*word, "--dir=");
+    const char *given = command_line_peek(&command_table, argc, argv, "dir");
     AUTO_FREE char *directory =
         given ? base_copy_text(given) : location_local_agent(&(struct command_line){0});
     const int error = hot_upgrade_is_resuming() ? 0 : program_defer(directory, argv);
@@ -100,7 +97,7 @@ int command_main(int argc, char **argv)
         return copy_step_main(argc - 2, argv + 2);
     if (argc > 1 && strcmp(argv[1], HOT_UPGRADE_STEP) == 0)
         return flush_output(upgrade_step_main(argc - 2, argv + 2));
-    defer_to_upgrade(argv);
+    defer_to_upgrade(argc, argv);
     if (argc > 1 && strcmp(argv[1], TUNNEL_ARGUMENT) == 0)
         return serve_tunnel(argc > 3 ? argv[3] : NULL);
     int status = command_line_parse(&command_table, argc, argv, &line);

@@ -13,6 +13,8 @@
 #include "proto/base/text.h"
 
 #define SELF "/proc/self/exe"
+// The marker is a link to this. No download makes such a link, so none can pose as a node's directory.
+#define MARKER_TARGET "/dev/null"
 
 enum { MARKER_SIZE = 64 };
 
@@ -68,16 +70,25 @@ static const char *name_marker(char out[MARKER_SIZE])
     return out;
 }
 
+static bool has_marker(int folder)
+{
+    char name[MARKER_SIZE], target[sizeof MARKER_TARGET + 1] = "";
+    return readlinkat(folder, name_marker(name), target, sizeof target - 1) > 0 &&
+           strcmp(target, MARKER_TARGET) == 0;
+}
+
 int program_adopt(int folder)
 {
     char name[MARKER_SIZE];
     struct file_update copy = {.directory = folder, .path = PROGRAM_CURRENT, .is_sole_writer = true};
-    struct file_update marker = {.directory = folder, .path = name_marker(name), .is_sole_writer = true};
     if (program_is_running(folder, PROGRAM_CURRENT))
         return 0;
     CLEANUP(file_close_fd) int own = open(SELF, O_RDONLY | O_CLOEXEC);
     const int error = own < 0 ? -errno : file_update_copy(&copy, own, 0755, (uid_t)-1, (gid_t)-1);
-    return error ? error : file_update_write(&marker, (struct bytes){0}, 0644, (uid_t)-1, (gid_t)-1);
+    if (error || has_marker(folder))
+        return error;
+    (void)unlinkat(folder, name_marker(name), 0);
+    return symlinkat(MARKER_TARGET, folder, name) || fsync(folder) ? -errno : 0;
 }
 
 int program_commit(int folder)
@@ -94,10 +105,10 @@ int program_defer(const char *directory, char **argv)
 {
     static const char *const OWN[] = {PROGRAM_CURRENT, PROGRAM_TRIAL, PROGRAM_FORMER};
     CLEANUP(file_close_fd) int folder = program_open_folder(directory);
-    char marker[MARKER_SIZE], path[64];
+    char path[64];
     struct stat status;
     if (folder < 0 || fstat(folder, &status) != 0 || (status.st_uid != 0 && status.st_uid != geteuid()) ||
-        status.st_mode & (S_IWGRP | S_IWOTH) || !file_exists(folder, name_marker(marker)))
+        status.st_mode & (S_IWGRP | S_IWOTH) || !has_marker(folder))
         return 0;
     for (size_t i = 0; i < COUNT_OF(OWN); i++)
         if (program_is_running(folder, OWN[i]))
