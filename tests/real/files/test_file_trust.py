@@ -33,6 +33,18 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("d/kept: this file was not requested", self.sh("katydid fetch j", 1))
         self.sh("test ! -e fetched-j/d/kept; katydid fetch j --expect d; test -e fetched-j/d/kept -a ! -e d")
 
+    def test_the_signed_job_and_not_its_run_chooses_the_layout_of_fetch(self):
+        self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait; katydid set j --spread all")
+        self.sh("mkdir mine; katydid fetch j mine; test -e mine/a/d/kept -a ! -e mine/d")
+
+    def test_only_a_typed_dir_of_a_node_selects_another_program(self):
+        marker = "x/bin/replaces-$(stat -L -c %s-%Y $(command -v katydid))"
+        self.sh(f"mkdir -p -m 755 x/bin; cp /bin/echo x/bin/katydid; touch {marker}")  # as a download could
+        self.assertNotIn("--dir", self.sh("katydid version --dir x"))
+        self.sh(f"ln -sf /dev/null {marker}")
+        self.assertIn("--new --dir x", self.sh("katydid version --new --dir x"))
+        self.assertNotIn("--data", self.sh("katydid emit built --data --dir=x"))
+
     @needs.root
     def test_no_other_user_chooses_the_jobs_of_a_folder(self):
         self.sh("mkdir -m 1777 tmp; mkdir -p tmp/made/jobs; echo '@daily date' >tmp/planted")

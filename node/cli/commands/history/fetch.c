@@ -205,11 +205,21 @@ static const struct control_run *find_run(const struct task_rows *rows, const ch
     return NULL;
 }
 
+// Returns true if the job's signed definition gives each node or task a subfolder.
+static bool has_subfolders(const struct job_view *view)
+{
+    const struct definition *job = &view->signed_.definition;
+    return view->row && (job->spread == DEFINITION_SPREAD_ALL || job->fanout.kind != SPREAD_NONE);
+}
+
 // A name that no signed record confirms gets a prefix, or the agent could choose among the user's folders.
 static struct print_text subfolder_of(const struct session *session, const struct control_run *task)
 {
+    const struct definition *job = &session->view.signed_.definition;
+    const bool is_numbered =
+        !session->view.row || (job->fanout.kind != SPREAD_NONE && job->fanout.kind != SPREAD_ROLLING);
     if (task->task_number)
-        return print_format("%u", task->task_number);
+        return print_format("%s%u", is_numbered ? "" : "task-", task->task_number);
     return print_format("%s%s", directory_next_named(&session->directory, task->node, NULL) ? "" : "node-",
                         task->node);
 }
@@ -227,11 +237,13 @@ static int fetch_run(struct fetching *fetching, const char *typed)
         return print_status(COMMAND_NOT_FOUND, "no recent run of %s has ended; `katydid runs %s` lists them",
                             typed, typed);
     fetching->is_run_id = run_ref_may_be_run(typed);
-    if (run->task_count)
-        RETURN_IF_ERROR(nodes_load(fetching->session));
     RETURN_IF_ERROR(expect_files(fetching, ref.job[0] ? ref.job : run->job));
+    // A node or another key can cause a run without tasks, so the row does not choose the layout.
+    const bool is_nested = !fetching->is_run_id && has_subfolders(&fetching->session->view);
+    if (run->task_count || is_nested)
+        RETURN_IF_ERROR(nodes_load(fetching->session));
     if (!run->task_count)
-        fetch_row(fetching, run, run + 1, NULL);
+        fetch_row(fetching, run, run + 1, is_nested ? subfolder_of(fetching->session, run).text : NULL);
     for (const struct control_run *task = run + 1;
          run->task_count && task < rows.rows + rows.count && task->is_task; task++)
         fetch_row(fetching, task,
