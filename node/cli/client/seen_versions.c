@@ -268,10 +268,12 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
         if (!seen_get(seen, own))
             seen_raise(seen, parent, seen_get(seen, parent) + 1);
         seen_raise(seen, own, 1);
-        if (entry.change != AUTHORITY_REVOKE || entry.revoke.more)
-            return;
-        const struct node_id id = node_id_of(&entry.revoke.key);
-        seen_raise(seen, seen_key_of_id(SEEN_REVOCATION, &id), 1);
+        const struct node_id id =
+            node_id_of(entry.change == AUTHORITY_OPERATOR ? &entry.operator_.key : &entry.revoke.key);
+        if (entry.change == AUTHORITY_OPERATOR)
+            seen_raise_number(seen, seen_key_of_id(SEEN_GRANT, &id), entry.number);
+        if (entry.change == AUTHORITY_REVOKE && !entry.revoke.more)
+            seen_raise(seen, seen_key_of_id(SEEN_REVOCATION, &id), 1);
     } else if (!table_record_read(&envelope, &arena, &fields) && kind_of(&fields)) {
         seen_raise(seen, seen_key((enum seen_kind)kind_of(&fields), fields.namespace_name, fields.name),
                    fields.stamp);

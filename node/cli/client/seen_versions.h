@@ -49,6 +49,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_FOREIGN_PATHS = 26, // by job; odd from an export of others' paths or excludes until a confirmation
     SEEN_SHOWN = 27,         // see shown_versions.h
     SEEN_SHOWN_SECRET = 28,  // likewise
+    SEEN_GRANT = 29,         // by key id; the mark is the number of the last grant that the user has signed
 };
 
 struct definition;

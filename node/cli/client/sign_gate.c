@@ -16,16 +16,19 @@
 #include "proto/base/text.h"
 #include "proto/record/transient_job.h"
 
+enum { SCREEN_ROW_COUNT = 20, SCROLLBACK_ROW_COUNT = 500, ROW_WIDTH_MAX = 200 };
+
 struct gate_origin gate_origin_of(const struct trust *trust, const struct node_id *signer,
                                   const struct record_id *id, enum permission permission)
 {
     const struct authority_log_operator *author = authority_log_find_operator(&trust->log, signer);
-    // The agent may be hiding a revocation that this user has signed.
-    const bool was_revoked = seen_get(trust->seen, seen_key_of_id(SEEN_REVOCATION, signer)) != 0;
+    // The agent may be hiding a revocation or a narrower grant that this user has signed.
+    const bool is_hidden = seen_get(trust->seen, seen_key_of_id(SEEN_REVOCATION, signer)) ||
+                           (author && trust_lacks_grant(trust, author));
     return (struct gate_origin){.author = author ? author->name : "an unknown key",
                                 .key = *signer,
                                 .id = *id,
-                                .is_denied = permission != PERMISSION_GRANTED || was_revoked};
+                                .is_denied = permission != PERMISSION_GRANTED || is_hidden};
 }
 
 static struct hash key_of_pattern(const struct node_id *signer, const struct definition *job,
@@ -143,6 +146,21 @@ bool gate_is_accepted(const struct command_line *line, const struct gate_origin 
     return origin->is_named;
 }
 
+// Returns about how many rows of the terminal the text takes.
+static size_t count_rows(struct bytes text)
+{
+    const size_t width = MIN_OF(terminal_columns(stderr), (size_t)ROW_WIDTH_MAX);
+    size_t count = 0;
+    for (size_t at = 0, column = 0; at < text.size; at++) {
+        column = text.data[at] == '\n' ? width : column + (text.data[at] == '\t' ? 8 : 1);
+        count += column >= width;
+        column = column >= width ? 0 : column;
+    }
+    return count;
+}
+
+// Its author can pad the content until its start has left the screen, so the warnings follow it too. Nobody
+// is asked about more than a terminal keeps.
 static bool confirm(const struct signer *signer, const struct gate_origin *origin, struct bytes content)
 {
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
@@ -154,8 +172,16 @@ static bool confirm(const struct signer *signer, const struct gate_origin *origi
     terminal_escape(content, TERMINAL_MANY_LINES, &escaped);
     if (escaped.size)
         fwrite(escaped.data, 1, escaped.size, stderr);
+    const size_t row_count = count_rows(buffer_view(&escaped));
+    if (row_count > SCREEN_ROW_COUNT) {
+        print_notice("those are %zu lines of %s, by %s; %s", row_count, origin->subject, origin->author,
+                     row_count > SCROLLBACK_ROW_COUNT ? "to read them all, add `2>&1 | less`"
+                                                      : "scroll up to read them all");
+        (void)gate_warn(origin);
+    }
     return !gate_has_doubt(origin) || command_line_has(signer->line, "dry-run") ||
-           gate_is_accepted(signer->line, origin) || gate_ask("sign this with your key?");
+           gate_is_accepted(signer->line, origin) ||
+           (row_count <= SCROLLBACK_ROW_COUNT && gate_ask("sign this with your key?"));
 }
 
 int gate_pass(const struct signer *signer, const struct gate_origin *origin, struct bytes content)

@@ -101,6 +101,12 @@ const struct authority_log_operator *trust_find_lost_revocation(const struct tru
     return NULL;
 }
 
+bool trust_lacks_grant(const struct trust *trust, const struct authority_log_operator *operator_)
+{
+    return !operator_->is_revoked && operator_->grants[operator_->grant_count - 1].number <
+                                         seen_get(trust->seen, seen_key_of_id(SEEN_GRANT, &operator_->id));
+}
+
 bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen)
 {
     const uint64_t term = seen->number - seen->number % LIMIT_AUTHORITY_TERM_SPAN;

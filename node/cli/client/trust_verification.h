@@ -37,6 +37,8 @@ bool trust_log_covers(const struct authority_log *log, const struct keystore_see
 // the log; or NULL.
 const struct authority_log_operator *trust_find_lost_revocation(const struct trust *trust,
                                                                 const struct authority_log_operator *last);
+// Returns true if the log lacks the last grant that the user has signed for a valid key.
+bool trust_lacks_grant(const struct trust *trust, const struct authority_log_operator *operator_);
 // Saves the log's last entry as one that every agent must have from now on. Returns a command_status.
 int trust_remember_head(const struct trust *trust) WARN_UNUSED;
 

@@ -62,6 +62,13 @@ void key_check_all(struct doctor_context *doctor, const struct command_line *lin
                    "you have revoked the key of %s, but it is valid on this node", name);
         report_advise(&doctor->report, REASON_ADVICE_SEE_KEY_LOG);
     }
+    for (size_t i = 0; i < trust->log.operator_count; i++) {
+        if (!trust_lacks_grant(trust, &trust->log.operators[i]))
+            continue;
+        report_add(&doctor->report, &(struct report_finding){.kind = "key", .needs_action = true},
+                   "this node lacks your last `key grant` for %s", trust->log.operators[i].name);
+        report_advise(&doctor->report, REASON_ADVICE_SEE_KEY_LOG);
+    }
     if (revoked_changes_exist(&trust->log) && doctor_has_time(doctor))
         find_doubted_nodes(doctor, line);
     if (!keys) {

@@ -335,7 +335,7 @@ class Gate(fleet_case.FleetCase):
         self.assertIn('signed_by: "unproven:', node.run("export", "job").stdout)
         self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
         backup = node.run("backup", "--json", self.fleet.path("backup"))
-        self.assertRegex(backup.stderr + backup.stdout, '(?s)version 1 of gone, .*version 2 of job, .*"complete": ?false')
+        self.assertRegex(backup.stderr + backup.stdout, '(?s)change of job gone .*change of job job .*"complete": ?false')
         self.refused("second", "apply", "-", "--replaces", node.ask("show", "job")["definition"]["record"],
                      stdin=node.run("export", "job").stdout.replace("1h", "2h"))
         self.refused("false", "set", "gone", "--note", "x")

@@ -13,6 +13,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/shown_versions.h"
 #include "node/cli/client/verified_nodes.h"
+#include "node/cli/client/verified_secrets.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/keys/backup_archive.h"
@@ -132,10 +133,36 @@ static int add_members(struct backup *backup)
 
 // ---- jobs ----
 
-// Names each job of which the user has seen a later version or a deletion. A restore signs nothing, so no
-// gate would ask about the version that a dishonest agent has chosen.
+static void warn_outdated(struct backup *backup, const char *kind, const char *name)
+{
+    print_notice(
+        "warning: the backup lacks a change of %s %s that you have seen or signed; repeat it on another peer",
+        kind, name);
+    backup->outdated_count++;
+}
+
+// A restore signs nothing again, and a new machine remembers nothing. So no gate would ask about the state
+// that a dishonest agent has chosen.
 static void find_outdated(struct backup *backup)
 {
+    const struct session *session = &backup->session;
+    const struct trust *trust = &session->trust;
+    for (const struct authority_log_operator *key = NULL; (key = trust_find_lost_revocation(trust, key));)
+        warn_outdated(backup, "key", key->name);
+    for (size_t i = 0; i < trust->log.operator_count; i++)
+        if (trust_lacks_grant(trust, &trust->log.operators[i]))
+            warn_outdated(backup, "key", trust->log.operators[i].name);
+    const struct authority_log_head head = authority_log_get_head(&trust->log);
+    if (!backup->outdated_count && seen_get(trust->seen, seen_key_of_successor(&head.id.hash)))
+        warn_outdated(backup, "the", "key log");
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        if (!node->is_revoked && nodes_is_outdated(session, node))
+            warn_outdated(backup, "node", node->name);
+    for (const struct table_job *secret = NULL; (secret = table_next_secret(&backup->table, secret));) {
+        const struct table_job_key key = table_job_get_key(secret);
+        if (secrets_is_outdated(session, key.namespace_name, key.name, secret))
+            warn_outdated(backup, "secret", secrets_name(key.namespace_name, key.name).text);
+    }
     for (const struct table_job *job = NULL; (job = table_next_job(&backup->table, job));) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         if (!job->active)
@@ -145,13 +172,8 @@ static void find_outdated(struct backup *backup)
                                                  .signer_id = table_record_signer(job->active)};
         char name[NAME_JOB_SIZE];
         name_join_job(version.definition.namespace_name, version.definition.name, name);
-        if (transient_is_job(name) || !shown_outranks(&backup->session.trust, &version))
-            continue;
-        print_notice(
-            "warning: the backup has version %llu of %s, but you have seen a later change; repeat it "
-            "on another peer",
-            (unsigned long long)version.definition.version, name_short_job(name));
-        backup->outdated_count++;
+        if (!transient_is_job(name) && shown_outranks(trust, &version))
+            warn_outdated(backup, "job", name_short_job(name));
     }
 }
 

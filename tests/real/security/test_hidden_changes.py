@@ -1,0 +1,58 @@
+# test_hidden_changes.py - neither a dishonest agent nor padding hides from the user what a signature or backup holds.
+import os
+import pty
+import subprocess
+
+import fleet
+import fleet_case
+import test_sign_gate as gate
+
+
+class Hidden(fleet_case.FleetCase):
+    setUp, refused, hide, answer = gate.Gate.setUp, gate.Gate.refused, gate.Gate.hide, gate.Gate.answer
+
+    def warnings_of_backup(self):
+        self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
+        return " ".join(self.node.run("backup", self.fleet.path("backup")).stderr.split())
+
+    def test_a_hidden_narrowing(self):
+        self.node.add("bobs", "--operator", self.node.operator("bob", "--namespace", "main"), "--", "echo", "planted")
+        self.hide("key grant bob --namespace lab")
+        self.refused("planted", "set", "bobs", "--note", "x")
+        self.assertIn("`key grant` for bob", self.node.run("doctor", status=fleet.FAILED).stdout)
+        self.assertIn("change of key bob", self.warnings_of_backup())
+        self.assertEqual(self.answer(b"y", "key", "grant", "bob", "--namespace", "main", "--namespace", "lab"), 0)
+        self.node.run("set", "bobs", "--note", "x")
+        self.assertNotIn("warning", self.warnings_of_backup())
+
+    def test_a_backup_names_each_kind_of_hidden_change(self):
+        self.node.operator("bob")
+        self.fleet.join("two", self.node, start=False)
+        self.node.run("secret", "set", "pw", "--all", stdin="old")
+        self.assertNotIn("warning", self.warnings_of_backup())
+        self.hide("secret set pw --all", "label two a=b", "key revoke bob --force")
+        self.assertRegex(self.warnings_of_backup(), "change of key bob .*change of node two .*change of secret pw ")
+
+    def last_lines(self, *command):
+        """Returns the end of what the command prints to a terminal, up to its question."""
+        ours, theirs = pty.openpty()
+        with subprocess.Popen(self.node.command(*command), stdin=theirs, stderr=theirs, env=self.fleet.environment):
+            said = b""
+            while not said.endswith((b"[y/N] ", b"on the command line\r\n")):
+                said += os.read(ours, 4096)
+            os.write(ours, b"n\n")
+        os.close(ours)
+        os.close(theirs)
+        return " ".join(said.decode().splitlines()[-5:])
+
+    def test_padding_hides_no_warning(self):
+        bob = "--operator", self.node.operator("bob")
+        for name, count in ("long", 100), ("huge", 5000):
+            self.node.add(name, *bob, "--shell", "planted" + "\n" * count + "decoy")
+        self.node.run("key", "revoke", "bob")
+        self.assertRegex(self.last_lines("set", "long", "--note", "x"), r"1\d\d lines .*bob may no longer .*\[y/N\] $")
+        self.assertRegex(self.last_lines("set", "huge", "--note", "x"), "less.*bob may no longer .*--accept")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
