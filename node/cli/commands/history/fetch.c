@@ -209,7 +209,9 @@ static const struct control_run *find_run(const struct task_rows *rows, const ch
 static bool has_subfolders(const struct job_view *view)
 {
     const struct definition *job = &view->signed_.definition;
-    return view->row && (job->spread == DEFINITION_SPREAD_ALL || job->fanout.kind != SPREAD_NONE);
+    const bool is_for_one_node = transient_is_job(job->name) && job->node[0] && !strpbrk(job->node, "*?,");
+    return view->row && !is_for_one_node &&
+           (job->spread == DEFINITION_SPREAD_ALL || job->fanout.kind != SPREAD_NONE);
 }
 
 // A name that no signed record confirms gets a prefix, or the agent could choose among the user's folders.
