@@ -594,8 +594,13 @@ static int shrink(struct database *database)
 static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
 {
     static const char event_log[] =
-        "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
-        "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
+        "DELETE FROM event_log WHERE "
+        "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?1";
+    // The namespace with the most entries loses its oldest. The entries about nodes count as one more.
+    static const char surplus[] =
+        "DELETE FROM event_log WHERE row IN (SELECT row FROM (SELECT row, ROW_NUMBER() OVER (PARTITION BY "
+        "substr(job, 1, instr(job, '/')) ORDER BY row DESC) AS place FROM event_log WHERE (SELECT COUNT(*) "
+        "FROM event_log) > ?1) ORDER BY place, row DESC LIMIT -1 OFFSET ?1)";
     const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
     // The cursors of a replaced schedule, once they lie 35 days before the end of the job's deleted history
     static const char replaced[] =
@@ -614,11 +619,13 @@ static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
         outcome = database_run(database, "DELETE FROM pruned" OF_FORGOTTEN_JOBS, NULL);
     if (!outcome)
         outcome = database_run(database, "DELETE FROM omitted" OF_FORGOTTEN_JOBS, NULL);
+    if (!outcome)
+        outcome = database_run(database, event_log, SQL_VALUES(SQL_NUMBER(age)));
     if (outcome)
         return outcome;
     const uint64_t count_max =
         MIN_OF(size_max_bytes / EVENT_LOG_SHARE_BYTES, (uint64_t)PRUNE_EVENT_LOG_COUNT_MAX);
-    return database_run(database, event_log, SQL_VALUES(SQL_NUMBER(count_max), SQL_NUMBER(age)));
+    return database_run(database, surplus, SQL_VALUES(SQL_NUMBER(count_max)));
 }
 
 int prune_sweep(struct database *database, struct prune_progress *progress, uint64_t size_max_bytes,

@@ -338,6 +338,32 @@ static int64_t count_steps_of_pruning(void)
     return count_steps(&database);
 }
 
+static void busy_namespace_evicts_only_its_own_log_entries(void **state)
+{
+    (void)state;
+    for (uint64_t i = 0; i < 1500; i++) {
+        struct effect_write write = {.kind = EFFECT_WRITE_EVENT_LOG, .log_entry = {.what = "x"}};
+        strcpy(write.log_entry.job, i == 0 ? "" : i == 1 ? "main/quiet" : "lab/busy");
+        write.log_entry.stamp = ((uint64_t)SUPPORT_WALL_MS + i) << 16;
+        support_store_write(fixture, &write);
+    }
+    support_store_settle(fixture);
+    support_store_close(fixture);
+    struct database database = {0};
+    int64_t others = 0, all = 0;
+    assert_int_equal(database_open(&database, fixture->path, &fixture->options), 0);
+    assert_int_equal(database_begin(&database), 0);
+    assert_int_equal(prune_sweep(&database, &(struct prune_progress){0}, 2048 * 1000, &(uint64_t){0}), 0);
+    assert_int_equal(database_number(&database, "SELECT COUNT(*) FROM event_log", NULL, &all), 0);
+    assert_int_equal(
+        database_number(&database, "SELECT COUNT(*) FROM event_log WHERE job != 'lab/busy'", NULL, &others),
+        0);
+    database_deinit(&database);
+    support_store_open(fixture);
+    assert_int_equal(all, 1000);
+    assert_int_equal(others, 2);
+}
+
 static void small_batches_are_not_pruned_one_scan_each(void **state)
 {
     (void)state;
@@ -462,6 +488,7 @@ int main(void)
         TEST(smaller_namespace_keeps_its_largest_job),
         TEST(open_blocks_do_not_evict_a_small_namespace),
         TEST(runs_that_must_stay_do_not_shield_the_others_of_their_namespace),
+        TEST(busy_namespace_evicts_only_its_own_log_entries),
         TEST(small_batches_are_not_pruned_one_scan_each),
         TEST(open_tasks_of_one_run_are_found_in_linear_time),
         TEST(open_runs_of_one_moment_are_found_in_linear_time),
