@@ -48,6 +48,18 @@ class ZoneData(fleet_case.FleetCase):
         with open(self.fleet.path(name), encoding="utf-8") as file:
             return [line.split() for line in file]
 
+    def test_the_zones_of_a_restricted_key_displace_no_other(self):
+        guest, folder = self.one.operator("guest", "--namespace", "lab"), os.path.dirname(ZONE)
+        for release in "2030a", "2030b":
+            for i in range(200):
+                os.link(self.fleet.path(f"2030b/{ZONE}"), self.fleet.path(f"{release}/{folder}/Z{i}"))
+        jobs = "".join(f"  lab/z{i}: {{cron: 0 0 1 1 *, zone: {folder}/Z{i}, run: [date]}}\n" for i in range(200))
+        self.one.run("apply", "-", "--operator", guest, *fleet.USER, stdin=f"katydid: 1\njobs:\n{jobs}")
+        fleet.wait_until(lambda: len(self.two.ask("jobs", status=None)) == 201, 60, "it has the jobs")
+        self.two.stop()
+        self.two.start()
+        fleet.wait_until(lambda: ZONE in self.two.run("status", status=None).stdout, 30, "the difference is still reported")
+
     def test_rollout_reaches_the_other_release_and_takeover_repeats_nothing(self):
         due_s = self.add_daily("roll", "--rolling", "1")
         fleet.wait_until(lambda: [row for row in self.two.runs("roll") if row["outcome"] == "ok"], 90,

@@ -1,5 +1,6 @@
 #include "node/core/jobs/job/zone_agreement.h"
 
+#include "crdt/fair_share.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/calendar/due_times.h"
@@ -67,16 +68,43 @@ static void note_lag(const struct self *self, struct zones_item *item, int32_t o
     item->agreement.lag_until_ms = self->now_ms + (uint64_t)lag_ms + LAG_MARGIN_MS;
 }
 
-// Announces this node's rules. If there are too many zones, all nodes choose those with the lowest tags.
+// Returns the sorted tags of the zones that jobs of keys without restrictions use. The caller frees them.
+static uint64_t *list_preferred(const struct jobs *jobs, size_t *ret_count)
+{
+    uint64_t *tags = NULL;
+    size_t count = 0, capacity = 0, at;
+    for (size_t i = 0; i < jobs->count; i++) {
+        const struct job *job = jobs->items[i];
+        const uint64_t tag = job->spec.zone_tag;
+        if (!job->row || !job->row->active || sorted_find(SORTED(tags, count, sorted_by_uint64), &tag, &at))
+            continue;
+        const struct node_id signer = table_record_signer(job->row->active);
+        if (!share_key_is_restricted(&jobs->self->authority, &signer))
+            *SORTED_INSERT(tags, count, capacity, at) = tag;
+    }
+    *ret_count = count;
+    return tags;
+}
+
+// Announces this node's rules. If there are too many zones, all nodes choose those with the lowest tags, and
+// the zones that only restricted keys use come last.
 static void announce(struct jobs *jobs)
 {
     struct zones *zones = &jobs->self->zones;
     AUTO_FREE uint64_t *rules = base_alloc(zones->count + MEMBER_ZONE_RULES_COUNT_MAX, sizeof *rules);
-    size_t count = 0;
-    for (size_t i = 0; i < zones->count; i++)
-        if (is_compared(&zones->items[i]) && zones->items[i].agreement.own_rules)
-            rules[count++] = zones->items[i].agreement.own_rules;
-    qsort(rules, count, sizeof *rules, sorted_by_uint64);
+    size_t count = 0, preferred_count = 0, at;
+    AUTO_FREE uint64_t *preferred =
+        zones->count > MEMBER_ZONE_RULES_COUNT_MAX ? list_preferred(jobs, &preferred_count) : NULL;
+    for (int pass = 0; pass < 2; pass++) {
+        const size_t first = count;
+        for (const struct zones_item *item = zones->items; item < zones->items + zones->count; item++)
+            if (is_compared(item) && item->agreement.own_rules &&
+                sorted_find(SORTED(preferred, preferred_count, sorted_by_uint64), &(uint64_t){item->tag},
+                            &at) == !pass)
+                rules[count++] = item->agreement.own_rules;
+        qsort(rules + first, count - first, sizeof *rules, sorted_by_uint64);
+    }
+    qsort(rules, MIN_OF(count, (size_t)MEMBER_ZONE_RULES_COUNT_MAX), sizeof *rules, sorted_by_uint64);
     if (memcmp(zones->announced.rules, rules, sizeof zones->announced.rules) == 0)
         return;
     memcpy(zones->announced.rules, rules, sizeof zones->announced.rules);
