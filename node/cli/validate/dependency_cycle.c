@@ -76,7 +76,7 @@ void cycle_add(struct cycle *cycle, const struct definition *definition)
     buffer_clear(&job->patterns);
     job->is_hook = upstream_is_hook(definition);
     job->is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
-    job->is_stored = false;
+    job->is_stored = job->is_foreign = false;
     job->undated_kind = find_undated_kind(definition);
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
@@ -204,6 +204,14 @@ static bool is_path_changed(const struct cycle_job *start, const struct cycle_jo
     return !upstream->is_stored;
 }
 
+// Returns true if a foreign job is on that path. Its key could have put it there to block the user's edits.
+static bool is_path_foreign(const struct cycle_job *start, const struct cycle_job *upstream)
+{
+    while (upstream != start && !upstream->is_foreign)
+        upstream = upstream->back;
+    return upstream->is_foreign;
+}
+
 int cycle_check_guarantees(struct cycle *cycle)
 {
     int status = COMMAND_DONE;
@@ -211,12 +219,15 @@ int cycle_check_guarantees(struct cycle *cycle)
         if (!job->is_at_most_once)
             continue;
         search(cycle, job, QUEUE_ALL_UPSTREAMS);
-        for (const struct cycle_job *upstream = job->queued; upstream; upstream = upstream->queued)
-            if (upstream->undated_kind && is_path_changed(job, upstream))
-                status = print_failure(
-                    "at-most-once job %s cannot depend on %s, whose %s trigger has no time "
-                    "that all nodes agree on; let that job emit an event instead",
-                    name_short_job(job->name), name_short_job(upstream->name), upstream->undated_kind);
+        for (const struct cycle_job *upstream = job->queued; upstream; upstream = upstream->queued) {
+            if (!upstream->undated_kind || !is_path_changed(job, upstream))
+                continue;
+            print_notice(
+                "at-most-once job %s cannot depend on %s, whose %s trigger has no time that all nodes "
+                "agree on; let that job emit an event instead",
+                name_short_job(job->name), name_short_job(upstream->name), upstream->undated_kind);
+            status = is_path_foreign(job, upstream) ? status : COMMAND_FAILED;
+        }
     }
     return status;
 }
@@ -244,9 +255,8 @@ static int add_view(void *context, const struct job_view *view)
     cycle_add(reader->cycle, &definition);
     struct cycle_job *job = find_or_add(reader->cycle, view->job);
     job->is_stored = true;
-    // A restricted key's guarantee is no veto on the jobs of others.
-    job->is_at_most_once &=
-        (scope && !scope_limits_jobs(scope)) || (user && node_id_equal(&user->id, signer));
+    job->is_foreign = (!scope || scope_limits_jobs(scope)) && !(user && node_id_equal(&user->id, signer));
+    job->is_at_most_once &= !job->is_foreign; // its guarantee is no veto on the jobs of others
     return COMMAND_DONE;
 }
 

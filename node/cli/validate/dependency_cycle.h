@@ -20,6 +20,7 @@ struct cycle_job {
     struct buffer old_patterns; // owned; those of the stored version that the command replaces
     bool is_hook;
     bool is_at_most_once;
+    bool is_foreign;          // it is stored, and of a restricted key that is not the user's
     bool is_stored;           // the job comes from the agent's table, and the command does not change it
     const char *undated_kind; // a trigger whose runs have no date (node/ledger/guarantee.h), or NULL
     uint64_t search;          // number of the last search that visited this job

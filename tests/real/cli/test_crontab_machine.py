@@ -124,7 +124,10 @@ class Machine(fleet_case.FleetCase):
         self.assertIn("x:3 stays with cron", self.imported("--system", "--disable-old", status=fleet.PARTIAL).stderr)
         self.assertEqual(self.read("/etc/cron.d/x"), text.replace("0 4", "#katydid: 0 4").replace("@", "#katydid: @"))
         self.assertEqual(self.imported("--system").stdout, made.stdout)
-        self.node.run("apply", "-", stdin=self.imported("--user", "daemon").stdout)
+        self.node.run("apply", "-", stdin=(jobs := self.imported("--user", "daemon").stdout))
+        guest = "--operator", self.node.operator("guest", "--namespace", "lab")
+        self.node.run("apply", "-", *guest, stdin=jobs.replace("  one.daemon.id:", "  lab/twin:"))
+        self.node.run("pause", "lab/twin", *guest)  # a restricted key has no veto
         self.imported("--user", "daemon", "--disable-old")
         status = os.stat(f"{self.root}{SPOOL}/daemon")
         self.assertEqual((self.read(f"{SPOOL}/daemon"), status.st_uid, status.st_mode), ("#katydid: " + own, 1, 0o100600))

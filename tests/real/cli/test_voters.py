@@ -79,7 +79,9 @@ class Commands(voter_case.VoterCase):
         guest = self.nas.operator("guest", "--namespace", "lab")
         self.nas.run("--operator", guest, "add", "lab/follower", "--after", "main/watcher", *JOB)
         self.nas.add("watcher", "--member", "dead", "--", "true")  # a restricted key has no veto
-        self.nas.run("rm", "lab/follower", "watcher")
+        self.nas.run("--operator", guest, "add", "lab/watched", "--member", "dead", "--", "true")
+        self.assertIn("cannot depend on lab/watched", self.nas.run("add", "report", "--after", "*/watched", *JOB).stderr)
+        self.nas.run("rm", "lab/follower", "lab/watched", "watcher", "report")
         chain = ("after: j1, guarantee: at-most-once", "after: j2")
         for command in ("check", "apply"):
             self.assert_refused("j0 cannot depend on j2", command, self.job_file(*chain, "member: dead"))

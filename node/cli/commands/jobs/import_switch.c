@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/fair_share.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/import/cron/crontab_location.h"
@@ -20,6 +21,8 @@ struct match {                // the fleet job that replaces one crontab line
 struct search {
     const struct crontab_import *import;
     struct match *matches; // owned: one per imported job
+    const struct authority_log *log;
+    bool is_of_restricted; // this pass takes the jobs of restricted keys
 };
 
 // ---- matching lines to jobs ----
@@ -83,6 +86,8 @@ static int match_job(void *context, const struct job_view *view)
     struct search *search = context;
     struct match *match = NULL;
     int best = 0;
+    if (share_key_is_restricted(search->log, &view->signed_.signer_id) != search->is_of_restricted)
+        return COMMAND_DONE;
     for (size_t i = 0; i < search->import->job_count; i++) {
         int here = score_match(&view->signed_.definition, &search->import->jobs[i].definition);
         if (!search->matches[i].name[0] && here > best) {
@@ -200,8 +205,12 @@ int import_switch_disable(const struct command_line *line, const struct crontab_
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open(line, &session));
-    struct search search = {import, base_alloc(import->job_count + 1, sizeof *search.matches)};
+    struct search search = {import, base_alloc(import->job_count + 1, sizeof *search.matches),
+                            .log = &session.trust.log};
     int status = job_view_each(&session.client, &session.trust, match_job, &search);
+    search.is_of_restricted = true; // last, because such a key could copy a job and pause the copy
+    if (status == COMMAND_DONE)
+        status = job_view_each(&session.client, &session.trust, match_job, &search);
     if (status == COMMAND_DONE)
         status = switch_off(&search);
     free(search.matches);
