@@ -42,11 +42,10 @@ bool change_signer_has_prefix(const struct node_id *signer, const char *text)
 struct print_text change_signer_name(const struct trust *trust, const struct node_id *signer)
 {
     const struct authority_log_operator *found = authority_log_find_operator(&trust->log, signer);
-    if (found)
-        return print_format("%s", found->name);
-    return change_signer_is_root(&trust->log, signer)
-               ? print_format("(root key)")
-               : print_format("%.8s (no grant)", print_hex(signer, 4).text);
+    if (change_signer_is_root(&trust->log, signer)) // even if it has granted itself a name
+        return print_format("(root key)");
+    return found ? print_format("%s", found->name)
+                 : print_format("%.8s (no grant)", print_hex(signer, 4).text);
 }
 
 bool change_signer_has_namesake(const struct authority_log *log, const struct node_id *signer)

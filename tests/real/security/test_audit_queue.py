@@ -53,6 +53,8 @@ class AuditQueue(fleet_case.FleetCase):
         fleet.wait_until(lambda: self.actions() == ["add", "rm", "emit", "run", "pause", "resume", "rm"], 60, "all are listed")
         self.assertEqual([row["after_revocation"] for row in self.peer.ask("history", "job")["changes"]], [True] * 4 + [False] * 2)
         self.assertIn("run (after revocation)", self.peer.run("history").stdout)
+        new = self.fleet.join("new", self.peer)
+        fleet.wait_until(lambda: "run (after revocation)" in new.run("history").stdout, 60, "a new peer marks it too")
         self.assertEqual(self.peer.log_text().count(" emitted main/go "), 1)
         fleet.wait_until(lambda: not store_files.query(self.worker, "SELECT 1 FROM meta WHERE key LIKE 'audit-queue/%'"), 60,
                          "the worker has deleted its copies")

@@ -1,9 +1,15 @@
 # test_crowded_reports.py - however much work a restricted key makes, the owner's reports show the rest in time.
+import contextlib
+import pathlib
+import re
+import subprocess
 import time
 
 import control
 import fleet
 import fleet_case
+import needs
+import test_history_forgery as forgery
 
 JOB, BATCHES = 6, 27  # enum control_request_kind
 LOCAL_FIELD = 15
@@ -35,6 +41,24 @@ class CrowdedReports(fleet_case.FleetCase):
         self.node.run("key", "grant", "-", stdin=self.node.run("key", "request", "guest", "--out", self.fleet.path("second.key")).stdout)
         key = self.node.ask("history", "lab/job")["changes"][0]["key"]
         self.assertIn(f"guest ({key[:8]})", self.node.run("history", "lab/job").stdout)
+
+    @needs.attacker
+    def test_an_unsupported_job_fails_only_an_export_that_names_it(self):
+        path, number = self.fleet.path("record"), str(self.node.status()["authority_number"])
+        for arguments in ["sign-needs", path, self.guest[1], number, "lab/odd", fleet.LOGIN, "later", "absent"], ["put", self.node.directory, path]:
+            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+        self.assertIn("lab/odd", self.node.run("export").stderr)
+        self.node.run("export", "lab/odd", status=fleet.FAILED)
+
+    def test_a_root_key_cannot_rename_itself(self):
+        needs.module("nacl").check()
+        self.key_file, self.stamp, last = f"{self.fleet.keys}/root.key", 0, self.node.ask("key", "log")[-1]
+        public = re.search(r"public (\w+)", pathlib.Path(self.key_file).read_text())[1]
+        grant = forgery.encode({1: bytes.fromhex(public), 2: b"anna", 3: forgery.encode({1: b"x", 3: b"pause", 4: b"nobody"})})
+        record, _ = forgery.Forgery.sign(self, forgery.AUTHORITY, {1: last["number"] + 1, 2: bytes.fromhex(last["id"]), 3: grant})
+        with contextlib.closing(control.Client(self.node)) as client:
+            self.assertEqual(client.ask(forgery.encode({1: control.PUT_RECORDS, forgery.RECORDS_FIELD: record})), (0, ""))
+        self.assertNotIn("anna", [row["by"] for row in self.node.ask("history")["changes"]])
 
     def test_key_revoke_examines_batches_only_for_a_while(self):
         for name in "abcd":

@@ -1,5 +1,6 @@
 # test_hidden_changes.py - neither a dishonest agent nor padding hides from the user what a signature or backup holds.
 import os
+import pathlib
 import pty
 import subprocess
 
@@ -32,6 +33,19 @@ class Hidden(fleet_case.FleetCase):
         self.assertNotIn("warning", self.warnings_of_backup())
         self.hide("secret set pw --all", "label two a=b", "key revoke bob --force")
         self.assertRegex(self.warnings_of_backup(), "change of key bob .*change of node two .*change of secret pw ")
+
+    def test_the_trail_on_a_peer_that_was_cut_off(self):
+        one, guest = self.node, ("--operator", self.node.operator("guest"))
+        two = self.fleet.join("two", one)
+        one.stop()
+        two.run(*guest, "exec", *fleet.USER, "--node", "two", "-n", "--", "echo", "trail", status=None)
+        two.stop()
+        one.start()
+        one.run("key", "revoke", "guest", "--force", status=None)
+        fleet.wait_until(lambda: "peer two is offline" in (one.ask("history")["doubt"] or ""), 90, "history names the peer")
+        two.start()
+        path = pathlib.Path(one.directory, "net")  # `history` would fetch it
+        fleet.wait_until(lambda: any(b"trail" in file.read_bytes() for file in path.glob("katydid.db*")), 60, "the entry is copied")
 
     def last_lines(self, *command):
         """Returns the end of what the command prints to a terminal, up to its question."""

@@ -81,8 +81,8 @@ static bool is_wanted(struct listing *listing, const struct node_id *signer)
     return !listing->has_more;
 }
 
-// Returns true if the change has arrived after a revocation that voids it. No peer has acted on it, but a
-// worker may have. A stolen worker can also make that up.
+// Returns true if the change has arrived after a revocation that voids it was signed. Only a node that had
+// not heard of that can have acted on it. A stolen worker can also make that up.
 static bool is_after_revocation(const struct listing *listing, const struct change *change)
 {
     const struct authority_log *log = &listing->list.session->trust.log;
@@ -90,15 +90,8 @@ static bool is_after_revocation(const struct listing *listing, const struct chan
     if (change->entry.envelope.kind == ENVELOPE_AUTHORITY || hash_is_zero(&change->id.hash) ||
         !permission_is_void(log, signer, &change->id.hash))
         return false;
-    for (size_t i = 0; i < log->entry_count && listing->authority[i].arrived_ms <= change->arrived_ms; i++) {
-        const struct authority_log_entry *item = log->entries[listing->authority[i].index];
-        const struct node_id key = item->entry.change == AUTHORITY_REVOKE
-                                       ? node_id_of(&item->entry.revoke.key)
-                                       : (struct node_id){0};
-        if (!item->is_void && node_id_equal(&key, signer))
-            return true;
-    }
-    return false;
+    const struct authority_log_revocation *revocation = authority_log_find_revocation(log, signer);
+    return revocation && stamp_wall_ms(revocation->stamp) <= change->arrived_ms;
 }
 
 // Returns a row's detail or diff, whose size its signer chooses.
@@ -500,6 +493,7 @@ int commands_history(const struct command_line *line)
     RETURN_IF_ERROR(option_time(line, "since", &context, &listing.since_ms));
     RETURN_IF_ERROR(session_open(line, &session));
     RETURN_IF_ERROR(change_list_refresh(&listing.list));
+    json_auto_t *doubt = document_text_or_null(session.client.end.text);
     RETURN_IF_ERROR(load_authority(&listing));
     listing.authority_count = job[0] ? 0 : listing.authority_count;
     RETURN_IF_ERROR(list_changes(&listing));
@@ -516,8 +510,8 @@ int commands_history(const struct command_line *line)
                             name_short_job(job));
     json_auto_t *old_nodes = json_array();
     RETURN_IF_ERROR(report_old_nodes(&listing, old_nodes));
-    RESULT_SHOW(json_pack("{s:O, s:b, s:O, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps",
-                          gaps, "old_nodes", old_nodes),
+    RESULT_SHOW(json_pack("{s:O, s:b, s:O, s:O, s:O}", "changes", listing.rows, "more", listing.has_more,
+                          "gaps", gaps, "old_nodes", old_nodes, "doubt", doubt),
                 grid_print_or(&listing.grid, listing.count ? NULL : "no changes match"));
     if (listing.has_more)
         RESULT_HINT(print_notice("there are older changes; see them with --since or --limit"));

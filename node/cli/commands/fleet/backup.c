@@ -293,6 +293,7 @@ static int find_last_gap(struct backup *backup, int64_t *ret_ms)
     struct change_list list = {&backup->session, .subject = "", .is_by_arrival = true};
     RETURN_IF_ERROR(change_list_refresh(&list));
     const bool has_doubt = backup->session.client.end.text[0]; // the agent may not have all
+    backup->lacks_changes |= has_doubt;
     *ret_ms = MAX_OF(has_doubt ? clock_wall_ms() : 0, last_gap_ms(&list));
     return COMMAND_DONE;
 }
@@ -336,7 +337,7 @@ static int write_all(struct backup *backup, FILE *file, const char *passphrase)
         if (add_changes(backup) != COMMAND_DONE) // an agent of 1.0 has none
             backup->lacks_changes = true;
         if (backup->lacks_changes)
-            print_notice("the backup lacks changes that `katydid history` would show");
+            print_notice("the backup may lack entries of `katydid history`");
     }
     archive_end(&backup->writer);
     if (fflush(file) != 0 || ferror(file))

@@ -577,6 +577,10 @@ int key_replace(const struct command_line *line, bool is_recovery)
                 print_rotated(&rotation, rows, log->rewind_count != rewind_count));
     warn_of_revived(&rotation);
     warn_of_edited_nodes(&rotation, accepted_number);
+    if (command_line_has(line, "head")) // after a theft
+        print_notice(
+            "a device that joins with an earlier token obeys the old key until it reaches a peer of yours; "
+            "run `katydid invite --revoke`, and replace those tokens and their images");
     return trust_remember_head(&session->trust);
 }
 

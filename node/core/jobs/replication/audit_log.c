@@ -13,6 +13,7 @@ enum {
     FIRST_ROUND_MS = 30 * 1000, // on a new peer
     RESTART_ROUND_MS = 10 * 60 * 1000,
     ROUND_MS = 6 * 3600 * 1000,
+    RETURN_MS = 2000, // and at least a second for each ten peers
     REPLY_MS = 20 * 1000,
     CLIENT_MS = 3000, // a client waits this long for the round
     CLIENT_PULL_COUNT = 3,
@@ -32,6 +33,7 @@ void audit_log_deinit(struct audit_log *log)
 {
     free(log->queries);
     free(log->clients);
+    free(log->returned);
 }
 
 static disk_row_callback on_row;
@@ -110,12 +112,18 @@ static bool may_pull_from(const struct audit_log *log, const struct node_id *nod
     return features && features_has(features, FEATURES_AUDIT) && (log->client_count || !is_metered);
 }
 
-// Moves on to the next peer in the ring of ids, or for a round's last pull to the one that has failed.
+// Moves on to a peer that has returned, or for a round's last pull to the one that has failed, or else to the
+// next peer in the ring of ids.
 static bool choose_partner(struct audit_log *log, bool is_last)
 {
     const struct directory *directory = &log->net->self->directory;
     if (log->failure_count && !may_pull_from(log, &log->silent))
         log->failure_count = 0;
+    while (log->returned_count) {
+        log->partner = log->returned[--log->returned_count];
+        if (may_pull_from(log, &log->partner))
+            return true;
+    }
     if (log->failure_count && is_last) {
         log->partner = log->silent;
         return true;
@@ -155,7 +163,7 @@ static void pull(struct audit_log *log, size_t count)
 
 static void start_round(struct audit_log *log, size_t count)
 {
-    pull(log, count + (log->failure_count > 0));
+    pull(log, MAX_OF(count, log->returned_count) + (log->failure_count > 0));
 }
 
 static void end_pull(struct audit_log *log, bool is_complete)
@@ -164,7 +172,7 @@ static void end_pull(struct audit_log *log, bool is_complete)
         log->silent = log->partner;
     if (node_id_equal(&log->silent, &log->partner))
         log->failure_count = is_complete ? 0 : log->failure_count + 1;
-    pull(log, log->pull_count - 1);
+    pull(log, MAX_OF(log->pull_count - 1, log->returned_count));
 }
 
 static void on_timer(void *context, struct timeout *timer)
@@ -175,6 +183,32 @@ static void on_timer(void *context, struct timeout *timer)
         end_pull(log, false);
     else
         start_round(log, 1);
+}
+
+// Returns true if this node is the first peer after `node` in the ring that is not offline.
+static bool is_successor(const struct audit_log *log, const struct directory_node *node)
+{
+    const struct self *self = log->net->self;
+    for (size_t i = 0; i <= self->directory.peers.count; i++) {
+        node = directory_next_peer(&self->directory, node);
+        if (node && (node_id_equal(&node->id, &self->id) || may_pull_from(log, &node->id)))
+            return node_id_equal(&node->id, &self->id);
+    }
+    return false;
+}
+
+void audit_log_on_return(struct audit_log *log, const struct node_id *id)
+{
+    const struct directory *directory = &log->net->self->directory;
+    const struct directory_node *node = directory_find(directory, id);
+    if (!log->is_kept || !node || !may_pull_from(log, id) || !is_successor(log, node) ||
+        node_id_is_among(id, log->returned, log->returned_count))
+        return;
+    *APPEND(log->returned, log->returned_count, log->returned_capacity) = *id;
+    if (log->pull_count && node_id_equal(&log->partner, id)) // the last question may have been lost
+        pull(log, log->pull_count);
+    else if (!log->pull_count && log->returned_count == 1)
+        plan(log, MAX_OF((uint64_t)RETURN_MS, (uint64_t)directory->peers.count * 100));
 }
 
 const struct node_id *audit_log_find_silent(const struct audit_log *log)
@@ -334,10 +368,21 @@ static void on_row(const struct disk_read *read, const struct event_row *row)
                          row->is.list);
 }
 
+static const struct directory_node *find_offline_peer(const struct fleet *fleet)
+{
+    const struct self *self = fleet->self;
+    for (const struct directory_node *node = NULL; (node = directory_next_peer(&self->directory, node));)
+        if (!node->is_revoked && !node_id_equal(&node->id, &self->id) && fleet_is_offline(fleet, &node->id) &&
+            fleet_state_of(fleet, &node->id) != FLEET_LEFT)
+            return node;
+    return NULL;
+}
+
 // Ends the list of gaps with the reason why the log may lack more than those, if there is one.
 static void reply_doubt(struct audit_log *log, uint64_t client)
 {
     const struct fleet *fleet = log->net->fleet;
+    const struct directory_node *offline = find_offline_peer(fleet);
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (fleet_is_worker(fleet, &log->net->self->id))
         buffer_add_format(&text, "this node is a worker now, and has only its own part of the changes since");
@@ -348,6 +393,9 @@ static void reply_doubt(struct audit_log *log, uint64_t client)
                           fleet_node_name(fleet, &log->unverified));
     else if (log->pull_count || log->failure_count)
         buffer_add_format(&text, "another peer has not sent its history yet; this may be incomplete");
+    else if (offline)
+        buffer_add_format(&text, "peer %s is offline; what a key has done there since may be missing",
+                          offline->name);
     buffer_add_u8(&text, 0);
     reply_last(log, client, 0, (const char *)text.data);
 }

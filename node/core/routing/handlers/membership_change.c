@@ -255,7 +255,10 @@ static void member_changed(struct core *core, const struct node_id *id)
             fleet_write_member(&core->fleet, id, EFFECT_WRITE_MAY, (struct bytes){0});
         links_drop(core, id);
     }
+    const uint64_t return_count = core->fleet.contacts.return_count;
     contact_history_on_change(&core->fleet, id);
+    if (core->fleet.contacts.return_count != return_count)
+        audit_log_on_return(&core->ledger.audit, id);
     member_events_on_change(&core->sources, id);
     if (peer && member)
         persist_member(core, peer, member);
