@@ -125,20 +125,21 @@ bool http_charge(struct http_client *client, const struct node_id *share, bool i
 
 struct holder { // a client that holds a part of a full buffer
     struct http_client *client;
-    enum { HOLDER_STRANGER, HOLDER_LIMITED, HOLDER_TRUSTED } class; // the first ones are evicted first
+    enum { HOLDER_STRANGER, HOLDER_SHARE, HOLDER_TRUSTED } class; // the first ones are evicted first
     struct node_id share;
     size_t size, age; // bytes; and its place among the clients, from the newest
 };
 
-// Only on a patient server are the other shares trusted no more than the limited ones.
+// On a patient server all shares are equal. The clients without a complete head form one more there, because
+// they may be honest senders.
 static struct holder holder_of(struct http_client *client, size_t size, size_t age)
 {
-    struct holder holder = {client, HOLDER_STRANGER, .size = size, .age = age};
-    if (!client->is_trusted)
-        return holder;
-    const bool has_share = client->has_limited_share || client->http->refuse_body;
-    holder.class = has_share ? HOLDER_LIMITED : HOLDER_TRUSTED;
-    holder.share = has_share ? client->share : holder.share;
+    struct holder holder = {client, HOLDER_SHARE, .size = size, .age = age};
+    const bool is_patient = client->http->refuse_body;
+    if (is_patient ? client->has_head && client->is_trusted : client->is_trusted && client->has_limited_share)
+        holder.share = client->share;
+    else if (!is_patient)
+        holder.class = client->is_trusted ? HOLDER_TRUSTED : HOLDER_STRANGER;
     return holder;
 }
 

@@ -11,6 +11,7 @@
 // - At a buffer limit, unauthenticated clients are evicted first, then those of the share that holds most.
 //
 // A *patient* server is for senders that never repeat a request. It applies backpressure at its limits:
+// - Unauthenticated clients count as one more share of a buffer.
 // - New connections wait in the kernel's queue, until a client has finished or has been idle for a while.
 // - Bodies count from their arrival until the response. When they fill the memory, only the small ones and
 //   the oldest one of each share are read on. The time limit pauses meanwhile, and any body may take 1 s for

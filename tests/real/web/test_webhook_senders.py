@@ -264,12 +264,15 @@ class Senders(fleet_case.FleetCase):
         self.node.add("form", "--", "true")
         form, own = (urllib.parse.urlsplit(url) for url in (self.node.run("hook", "add", "form").stdout.strip(), self.hook("add")))
         links = []
+        split = self.enterContext(socket.create_connection((own.hostname, own.port), 60))
+        split.sendall(f"POST {own.path} HTTP/1.1\r\n".encode())
         for url, padding in (own, 0), *[(form, 7900)] * 200:
             links.append(self.enterContext(socket.create_connection((url.hostname, url.port), 60)))
             links[-1].sendall(f"POST {url.path} HTTP/1.1\r\nX: {'x' * padding}\r\nContent-Length: 2\r\n\r\n[".encode())
         self.assertTrue(select.select(links, [], [], 60)[0], "no connection was evicted")
         links[0].sendall(b"]")
-        self.assertEqual(links[0].recv(12), b"HTTP/1.1 202")
+        split.sendall(b"Content-Length: 0\r\n\r\n")
+        self.assertEqual([link.recv(12) for link in (links[0], split)], [b"HTTP/1.1 202"] * 2)
 
     def test_slow_uploads_hold_up_only_their_own_job(self):
         self.check_slow_uploads([900_000] * 12 + [0] * 258)
