@@ -34,8 +34,9 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("test ! -e fetched-j/d/kept; katydid fetch j --expect d; test -e fetched-j/d/kept -a ! -e d")
 
     def test_the_signed_job_and_not_its_run_chooses_the_layout_of_fetch(self):
-        self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait; katydid set j --spread all")
-        self.sh("mkdir mine; katydid fetch j mine; test -e mine/a/d/kept -a ! -e mine/d")
+        for job in "j", "feed":  # the second could be a run id
+            self.sh(f"katydid add {job} $U --directory $PWD/src --collect d -- true; katydid run {job} --wait; katydid set {job} --spread all")
+            self.sh(f"mkdir {job}; katydid fetch {job} {job} --expect d; test -e {job}/a/d/kept -a ! -e {job}/d")
 
     def test_only_a_typed_dir_of_a_node_selects_another_program(self):
         marker = "x/bin/replaces-$(stat -L -c %s-%Y $(command -v katydid))"

@@ -241,7 +241,7 @@ static int fetch_run(struct fetching *fetching, const char *typed)
     fetching->is_run_id = run_ref_may_be_run(typed);
     RETURN_IF_ERROR(expect_files(fetching, ref.job[0] ? ref.job : run->job));
     // A node or another key can cause a run without tasks, so the row does not choose the layout.
-    const bool is_nested = !fetching->is_run_id && has_subfolders(&fetching->session->view);
+    const bool is_nested = !ref.run[0] && has_subfolders(&fetching->session->view);
     if (run->task_count || is_nested)
         RETURN_IF_ERROR(nodes_load(fetching->session));
     if (!run->task_count)
