@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/fair_share.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/run_counts.h"
 #include "node/cli/doctor/fail_check.h"
@@ -46,6 +47,7 @@ static int add_job(void *context, const struct job_view *view)
         return COMMAND_DONE;
     struct job_facts *facts = APPEND(survey->jobs, survey->count, survey->capacity);
     facts_init(facts, survey->doctor, view);
+    facts->is_restricted = share_key_is_restricted(&survey->trust.log, &view->signed_.signer_id);
     facts->has_outline = has_outline(&survey->trust, view);
     for (size_t i = 0; definition_allows_workers(definition) && i < definition->trigger_count; i++)
         for (size_t k = 0; k < definition->triggers[i].job_count; k++)
@@ -261,9 +263,11 @@ static void examine_fleet(struct survey *survey)
     struct rest rest = {0};
     size_t seen = 0, unhealthy = 0;
     screen_runs(survey);
-    for (enum urgency urgency = 0; urgency < HEALTHY; urgency++)
+    for (size_t pass = 0; pass < 2 * HEALTHY;
+         pass++) // at each urgency, the jobs of restricted keys come last
         for (struct job_facts *facts = survey->jobs; facts < survey->jobs + survey->count; facts++) {
-            if (urgency_of(facts) != urgency || facts->is_reported)
+            const enum urgency urgency = urgency_of(facts);
+            if (2 * (size_t)urgency + facts->is_restricted != pass || facts->is_reported)
                 continue;
             if (seen++ < JOB_CHECK_COUNT_MAX && doctor_has_time(doctor)) {
                 group_alike(survey, facts);

@@ -21,12 +21,14 @@ class CrowdedReports(fleet_case.FleetCase):
         self.guest = "--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)
 
     def test_status_lists_the_failure_of_another_key(self):
-        names = [*(f"lab/j{i}" for i in range(18)), "zoo/backup"]
-        for name in names:
-            self.node.add(name, *self.guest * name.startswith("lab"), "--", "false")
+        options = {"lab": self.guest, "web": ("--operator", self.node.operator("ci", "--namespace", "web")), "zoo": ()}
+        for name in *(f"lab/j{i}" for i in range(18)), "web/build", "zoo/backup":
+            self.node.add(name, *options[name[:3]], "--", "false")
             self.node.run("run", name, "--wait", status=fleet.FAILED)
-        fleet.wait_until(lambda: "and 4 more" in self.node.status()["problems"], 60, "all have failed")
-        self.assertIn("zoo/backup", str(self.node.status()["problems"]))
+        fleet.wait_until(lambda: "and 5 more" in self.node.status()["problems"], 60, "all have failed")
+        for name in "web/build", "zoo/backup":
+            self.assertIn(name, str(self.node.status()["problems"]))
+        self.assertIn("zoo/backup failed", self.node.run("doctor", status=fleet.FAILED).stdout)
 
     def test_history_asks_no_other_node_about_a_job(self):
         self.node.add("lab/job", *self.guest, "--", "true")

@@ -21,16 +21,14 @@ struct control_problem problem_about_node(const struct api *api, const struct no
     return problem_about(CONTROL_OF_NODE, fleet_node_name(api->fleet, id));
 }
 
-static enum problem_group group_of(const struct api *api, struct control_problem finding)
+// Returns the restricted key that has signed the problem's job, or zero.
+static struct node_id restricted_key_of(const struct api *api, struct control_problem finding)
 {
-    if (finding.topic == CONTROL_OF_NODE)
-        return PROBLEM_OF_NODE;
     const struct job *job = finding.topic == CONTROL_OF_JOB ? jobs_find(api->jobs, finding.subject) : NULL;
     if (!job || !job->row || !job->row->active)
-        return PROBLEM_OTHER;
+        return (struct node_id){0};
     const struct node_id signer = table_record_signer(job->row->active);
-    return share_key_is_restricted(&api->self->authority, &signer) ? PROBLEM_OF_RESTRICTED_JOB
-                                                                   : PROBLEM_OTHER;
+    return share_key_is_restricted(&api->self->authority, &signer) ? signer : (struct node_id){0};
 }
 
 static void set_line(struct problem_list *found, size_t at, struct control_problem finding,
@@ -40,23 +38,35 @@ static void set_line(struct problem_list *found, size_t at, struct control_probl
     problems->reasons[at] = *reason;
     problems->list[at] = finding.text = problems->reasons[at].packed;
     problems->findings[at] = finding;
-    found->groups[at] = group_of(found->api, finding);
+    found->keys[at] = restricted_key_of(found->api, finding);
 }
 
-// Returns the line that gives way to a problem of `group`, or 0. Restricted keys' jobs keep a quarter of
-// the list and nodes keep half, because neither may hide the other jobs.
-static size_t find_surplus(const struct problem_list *found, enum problem_group group)
+static size_t count_lines_of(const struct problem_list *found, const struct node_id *key)
 {
-    size_t counts[PROBLEM_GROUP_COUNT] = {0}, last[PROBLEM_GROUP_COUNT] = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < found->problems->count; i++)
+        count += node_id_equal(&found->keys[i], key);
+    return count;
+}
+
+// Returns the line that gives way to `finding`, or 0. That is the last one of the restricted key that has the
+// most, or else of the nodes. Those keys keep a quarter of the list, and the nodes half.
+static size_t find_surplus(const struct problem_list *found, struct control_problem finding)
+{
+    const struct node_id key = restricted_key_of(found->api, finding);
+    size_t node_count = 0, node_line = 0, restricted_count = 0, count_max = 0, key_line = 0;
     for (size_t i = 0; i < found->problems->count; i++) {
-        counts[found->groups[i]]++;
-        last[found->groups[i]] = i;
+        const size_t count = node_id_is_zero(&found->keys[i]) ? 0 : count_lines_of(found, &found->keys[i]);
+        restricted_count += count > 0;
+        key_line = count && count >= count_max ? i : key_line;
+        count_max = MAX_OF(count, count_max);
+        if (found->problems->findings[i].topic == CONTROL_OF_NODE && ++node_count > PROBLEMS_COUNT_MAX / 2)
+            node_line = i;
     }
-    if (group != PROBLEM_OF_RESTRICTED_JOB && counts[PROBLEM_OF_RESTRICTED_JOB] > PROBLEMS_COUNT_MAX / 4)
-        return last[PROBLEM_OF_RESTRICTED_JOB];
-    return group != PROBLEM_OF_NODE && counts[PROBLEM_OF_NODE] > PROBLEMS_COUNT_MAX / 2
-               ? last[PROBLEM_OF_NODE]
-               : 0;
+    if (node_id_is_zero(&key) ? restricted_count > PROBLEMS_COUNT_MAX / 4
+                              : count_max > count_lines_of(found, &key) + 1)
+        return key_line;
+    return finding.topic == CONTROL_OF_NODE ? 0 : node_line;
 }
 
 void problem_add(struct problem_list *found, struct control_problem finding, struct reason reason)
@@ -72,7 +82,7 @@ void problem_add(struct problem_list *found, struct control_problem finding, str
         set_line(found, problems->count++, finding, &reason);
         return;
     }
-    const size_t surplus = find_surplus(found, group_of(found->api, finding));
+    const size_t surplus = find_surplus(found, finding);
     *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
         short_hash(key, bytes_of_text(surplus ? problems->list[surplus] : reason.packed));
     if (surplus)

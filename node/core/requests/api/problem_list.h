@@ -4,13 +4,12 @@
 
 #include "node/core/requests/api/status_problems.h"
 
-enum problem_group { PROBLEM_OTHER, PROBLEM_OF_NODE, PROBLEM_OF_RESTRICTED_JOB, PROBLEM_GROUP_COUNT };
-
 struct problem_list {
     const struct api *api;
     struct problems *problems;
-    enum problem_group groups[PROBLEMS_COUNT_MAX]; // of the lines
-    uint64_t *unlisted; // owned; hashes of the problems that did not fit; may contain duplicates
+    struct node_id
+        keys[PROBLEMS_COUNT_MAX]; // of each line: the restricted key that has signed its job, or zero
+    uint64_t *unlisted;           // owned; hashes of the problems that did not fit; may contain duplicates
     size_t unlisted_count, unlisted_capacity;
 };
 
