@@ -658,7 +658,7 @@ void sign_print(const struct trust *trust, const struct bytes *records, size_t c
         AUTO_FREE char *text = base_alloc(size, 1);
         sodium_bin2base64(text, size, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
         json_array_append_new(list, json_string(text));
-        shown_add(trust, records[i], SHOWN_OWN);
+        gate_remember_printed(trust, records[i]);
     }
     result_write(json_pack("{s:o}", "records", list));
 }

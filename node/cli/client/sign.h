@@ -99,8 +99,8 @@ struct bytes *sign_batch_finish(struct sign_batch *batch, size_t *ret_count);
 // rejected record, and remembers the others as seen, even without a reply.
 int sign_put(struct client *client, const struct trust *trust, const struct bytes *records,
              size_t count) WARN_UNUSED;
-// Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records, and
-// remembers them as seen.
+// Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
+// A later edit asks if the agent lacks them (gate_origin_of_base()).
 void sign_print(const struct trust *trust, const struct bytes *records, size_t count);
 
 #endif

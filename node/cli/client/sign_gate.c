@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "crdt/fair_share.h"
+#include "crdt/table_record.h"
 #include "node/cli/client/shown_versions.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/jobfile/job_yaml_export.h"
@@ -64,6 +65,26 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
              name_short_job(origin.job));
     origin.attached = job->files.attached;
     origin.is_outdated = shown_outranks(trust, version);
+    return origin;
+}
+
+void gate_remember_printed(const struct trust *trust, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (!envelope_parse(record, &envelope) &&
+        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_DELETE) &&
+        !table_record_read(&envelope, &arena, &fields))
+        seen_raise(trust->seen, seen_key(SEEN_PRINTED, fields.namespace_name, fields.name), fields.stamp);
+}
+
+struct gate_origin gate_origin_of_base(const struct trust *trust, const struct trust_definition *version)
+{
+    const struct definition *job = &version->definition;
+    struct gate_origin origin = gate_origin_of_job(trust, version);
+    origin.is_outdated |=
+        job->stamp < seen_get(trust->seen, seen_key(SEEN_PRINTED, job->namespace_name, job->name));
     return origin;
 }
 

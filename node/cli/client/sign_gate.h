@@ -41,6 +41,10 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
                                   const struct record_id *id, enum permission permission);
 // Returns the origin for a definition that the agent presents as the current version of its job.
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version);
+// The same for a version whose command an edit copies. That is also outdated if the user has printed a later
+// one, which may or may not have been submitted.
+struct gate_origin gate_origin_of_base(const struct trust *trust, const struct trust_definition *version);
+void gate_remember_printed(const struct trust *trust, struct bytes record);
 
 // Returns true if the user has typed this `collect` pattern for the job and its signer. Neither a signature
 // nor a job file shows who chose it, because edits and exports copy patterns.

@@ -103,8 +103,11 @@ const struct authority_log_operator *trust_find_lost_revocation(const struct tru
 
 bool trust_lacks_grant(const struct trust *trust, const struct authority_log_operator *operator_)
 {
-    return !operator_->is_revoked && operator_->grants[operator_->grant_count - 1].number <
-                                         seen_get(trust->seen, seen_key_of_id(SEEN_GRANT, &operator_->id));
+    const uint64_t own = seen_get(trust->seen, seen_key_of_id(SEEN_GRANT, &operator_->id));
+    // A rotation settles which earlier entries count, and asks if one of the user's is missing.
+    const bool is_settled = trust->log.checkpoint && trust->log.checkpoint->number > own;
+    return !operator_->is_revoked && !is_settled &&
+           operator_->grants[operator_->grant_count - 1].number < own;
 }
 
 bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen)

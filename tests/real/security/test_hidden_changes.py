@@ -18,12 +18,27 @@ class Hidden(fleet_case.FleetCase):
 
     def test_a_hidden_narrowing(self):
         self.node.add("bobs", "--operator", self.node.operator("bob", "--namespace", "main"), "--", "echo", "planted")
+        self.node.operator("carl")
         self.hide("key grant bob --namespace lab")
         self.refused("planted", "set", "bobs", "--note", "x")
         self.assertIn("`key grant` for bob", self.node.run("doctor", status=fleet.FAILED).stdout)
         self.assertIn("change of key bob", self.warnings_of_backup())
+        self.node.run("key", "revoke", "carl")  # it moves the log past the missing entry
+        self.assertIn("older one", self.node.run("key", "grant", "bob", "--expires", "90d", status=fleet.FAILED).stderr)
         self.assertEqual(self.answer(b"y", "key", "grant", "bob", "--namespace", "main", "--namespace", "lab"), 0)
         self.node.run("set", "bobs", "--note", "x")
+        self.assertNotIn("warning", self.warnings_of_backup())
+
+    def test_a_grant_that_you_have_voided_is_not_hidden(self):
+        self.node.operator("bob", "--namespace", "main")
+        head = self.node.ask("key", "log")[-1]["id"]
+        self.node.run("key", "grant", "bob", "--namespace", "lab")
+        self.node.run("key", "rotate", "root", "--head", head, "--accept", "all")
+        self.assertNotIn("warning", self.warnings_of_backup())
+
+    def test_printing_can_be_repeated(self):
+        for _ in range(2):
+            self.node.run("apply", "-", "--print-records", stdin=self.node.run("export").stdout.replace("first", "second"))
         self.assertNotIn("warning", self.warnings_of_backup())
 
     def test_a_backup_names_each_kind_of_hidden_change(self):

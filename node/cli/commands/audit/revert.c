@@ -124,7 +124,7 @@ static uint64_t proven_incarnation(const struct change_list *list)
     const struct job_view *present = &list->session->view;
     struct definition last;
     if (present->row)
-        return gate_origin_of_job(trust, &present->signed_).is_outdated
+        return gate_origin_of_base(trust, &present->signed_).is_outdated
                    ? 0
                    : present->signed_.definition.incarnation;
     const struct change *change = find_change(list, NULL);

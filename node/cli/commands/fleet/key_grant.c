@@ -273,6 +273,16 @@ static int select_operator(const struct command_line *line, struct granting *gra
         return print_failure("the key of %s was permanently revoked; create a new one with `katydid key "
                              "request %s` on their machine",
                              existing->name, existing->name);
+    if (existing && trust_lacks_grant(&granting->session.trust, existing)) {
+        print_notice(
+            "warning: the agent lacks your last grant for %s, so what you leave out is taken from an "
+            "older one; see `katydid key list`",
+            existing->name);
+        if (!gate_ask("sign on top of the older grant?"))
+            return print_failure(
+                "nothing was signed; use a node that has that grant, or confirm at a terminal "
+                "if it is lost");
+    }
     granting->before = existing ? &existing->grants[existing->grant_count - 1] : NULL;
     return COMMAND_DONE;
 }

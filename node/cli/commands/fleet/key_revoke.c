@@ -166,7 +166,7 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
                      "a new one",
                      name_short_job(view->job));
     definition.webhook = (struct definition_webhook){0};
-    struct gate_origin origin = gate_origin_of_job(signer->trust, &view->signed_);
+    struct gate_origin origin = gate_origin_of_base(signer->trust, &view->signed_);
     gate_judge_files(signer, &origin, &definition, true);
     if (!prepare_origin(revoking, &origin))
         return COMMAND_FAILED;

@@ -188,7 +188,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     const struct active_join join =
         active_runs_find_join(&editing->session->client, &editing->view->signed_.definition, definition);
     add_options_keep_due(editing->line, definition, &editing->set.arena);
-    const struct gate_origin origin = gate_origin_of_job(signer->trust, &editing->view->signed_);
+    const struct gate_origin origin = gate_origin_of_base(signer->trust, &editing->view->signed_);
     RETURN_IF_ERROR(sign_definition(signer, definition, &origin, session_add(editing->session), NULL));
     RETURN_IF_ERROR(session_put(editing->session));
     print_result(editing, definition, true);

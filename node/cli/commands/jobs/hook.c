@@ -450,7 +450,7 @@ static int change(const struct command_line *line, enum action action)
     RETURN_IF_ERROR(job_webhook_check(&session, &job.definition));
     job_change_set_next(&job.definition, &base, sign_stamp(&session.signer));
     RETURN_IF_ERROR(demand_fit_triggers(&session, &job.definition, base.definition));
-    const struct gate_origin origin = gate_origin_of_job(&session.trust, &session.view.signed_);
+    const struct gate_origin origin = gate_origin_of_base(&session.trust, &session.view.signed_);
     RETURN_IF_ERROR(sign_definition(&session.signer, &job.definition, &origin, session_add(&session), NULL));
     RETURN_IF_ERROR(session_put(&session));
     return report(&session, &job.definition, token);
