@@ -54,7 +54,7 @@ class CrowdedReports(fleet_case.FleetCase):
 
     def test_a_root_key_cannot_rename_itself(self):
         needs.module("nacl").check()
-        self.key_file, self.stamp, last = f"{self.fleet.keys}/root.key", 0, self.node.ask("key", "log")[-1]
+        self.key_file, self.stamp, last = pathlib.Path(self.fleet.keys, "root.key"), 0, self.node.ask("key", "log")[-1]
         public = re.search(r"public (\w+)", pathlib.Path(self.key_file).read_text())[1]
         grant = forgery.encode({1: bytes.fromhex(public), 2: b"anna", 3: forgery.encode({1: b"x", 3: b"pause", 4: b"nobody"})})
         record, _ = forgery.Forgery.sign(self, forgery.AUTHORITY, {1: last["number"] + 1, 2: bytes.fromhex(last["id"]), 3: grant})
