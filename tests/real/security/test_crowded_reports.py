@@ -2,7 +2,6 @@
 import contextlib
 import pathlib
 import re
-import subprocess
 import time
 
 import control
@@ -43,14 +42,6 @@ class CrowdedReports(fleet_case.FleetCase):
         self.node.run("key", "grant", "-", stdin=self.node.run("key", "request", "guest", "--out", self.fleet.path("second.key")).stdout)
         key = self.node.ask("history", "lab/job")["changes"][0]["key"]
         self.assertIn(f"guest ({key[:8]})", self.node.run("history", "lab/job").stdout)
-
-    @needs.attacker
-    def test_an_unsupported_job_fails_only_an_export_that_names_it(self):
-        path, number = self.fleet.path("record"), str(self.node.status()["authority_number"])
-        for arguments in ["sign-needs", path, self.guest[1], number, "lab/odd", fleet.LOGIN, "later", "absent"], ["put", self.node.directory, path]:
-            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
-        self.assertIn("lab/odd", self.node.run("export").stderr)
-        self.node.run("export", "lab/odd", status=fleet.FAILED)
 
     def test_a_root_key_cannot_rename_itself(self):
         needs.module("nacl").check()

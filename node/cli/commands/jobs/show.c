@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/cli/client/exported_jobs.h"
@@ -230,7 +229,6 @@ int commands_show(const struct command_line *line)
 struct exporting {
     struct session *session;
     struct buffer *yaml;
-    bool has_names; // the user has selected the jobs
 };
 
 // Fails if `apply` would refuse a restricted key's job, and with it the jobs of all others in the file.
@@ -259,11 +257,8 @@ static int add_job(void *context, const struct job_view *view)
     if (job_view_check_supported(view) != COMMAND_DONE ||
         check_readable(&exporting->session->trust, view) != COMMAND_DONE) {
         job_view_skip(&exporting->session->client, view->job);
-        // A revoked key's job cannot run, and a restricted key must not fail the scripts of others.
-        exporting->session->client.skipped_count -=
-            view->signed_.permission != PERMISSION_GRANTED ||
-            (!exporting->has_names &&
-             share_key_is_restricted(&exporting->session->trust.log, &view->signed_.signer_id));
+        // The export lacks nothing that could run if the job's key is revoked.
+        exporting->session->client.skipped_count -= view->signed_.permission != PERMISSION_GRANTED;
         return COMMAND_DONE;
     }
     const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
@@ -285,7 +280,7 @@ int commands_export(const struct command_line *line)
     RETURN_IF_ERROR(session_open(line, &session));
     CLEANUP(job_selection_deinit) struct job_view_names names = {0};
     RETURN_IF_ERROR(job_selection_list(line, &session, &names));
-    struct exporting exporting = {&session, &yaml, names.count > 0};
+    struct exporting exporting = {&session, &yaml};
     RETURN_IF_ERROR(names.count
                         ? job_view_each_of(&session.client, &session.trust, &names, add_job, &exporting)
                         : job_view_each(&session.client, &session.trust, add_job, &exporting));
