@@ -277,7 +277,8 @@ class History(fleet_case.FleetCase):
         for command in ("pause", "job"), ("resume", "job"), ("run", "job", "--param", "A=smuggled"):
             worker.run(*ann, *command, status=None)
         one.start("--store-size", "1M")
-        fleet.wait_until(lambda: [row["action"] for row in changes(one, "job")[:3]] == ["run", "resume", "pause"], 60, "all are listed")
+        # The request can arrive with its run, before the worker's queue brings the resume.
+        fleet.wait_until(lambda: sorted(row["action"] for row in changes(one, "job")[:3]) == ["pause", "resume", "run"], 60, "all are listed")
         fleet.wait_until(lambda: one.ask("show", "job")["paused"], 60, "the peer has taken only the pause")
         self.assertIn("A=smuggled", worker.log_text())
         fleet.wait_until(lambda: "key ann has used up" in worker.run("status", status=None).stdout, 60, "the worker knows")

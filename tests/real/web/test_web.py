@@ -153,7 +153,7 @@ class Signing(fleet_case.FleetCase):
         two.stop()
         records = node.run(*key, "apply", "-", "--print-records", stdin=text).stdout
         for number in range(win_count):
-            node.run("set", "lab/backup", "--note", f"won{number}")
+            node.run("set", "lab/backup", "--note", f"won{number}", "--accept", "all")  # the printed one is not submitted yet
         node.stop()
         http_client.by_agent(two).ask("/v1/records", records)
         node.start()

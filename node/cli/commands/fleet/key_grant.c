@@ -274,10 +274,10 @@ static int select_operator(const struct command_line *line, struct granting *gra
                              "request %s` on their machine",
                              existing->name, existing->name);
     if (existing && trust_lacks_grant(&granting->session.trust, existing)) {
-        print_notice(
-            "warning: the agent lacks your last grant for %s, so what you leave out is taken from an "
-            "older one; see `katydid key list`",
-            existing->name);
+        print_notice("warning: the agent lacks the last change of %s's grant that you signed, so what you "
+                     "leave out is "
+                     "taken from an older one; see `katydid key list`",
+                     existing->name);
         if (!gate_ask("sign on top of the older grant?"))
             return print_failure(
                 "nothing was signed; use a node that has that grant, or confirm at a terminal "

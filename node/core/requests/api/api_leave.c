@@ -221,6 +221,9 @@ void api_leave_replicate(struct api *api, struct answer *answer)
     answer->is_unsynced = !is_done && has_others(api) && !fleet_is_out(api->fleet);
     removed_tasks_close_all(api->ingest->schedule);
     coalesce_write_all(api->runs); // their records
+    // Those must be confirmed too: a record that is on its way when the departure is announced can be lost.
+    if (is_done && api->ledger->writer.skip_count && api->self->now_ms < answer->deadline_ms)
+        return;
     fleet_leave(api->fleet);
     answer->stage = ANSWER_LEAVING;
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LEAVE_MS);
