@@ -94,6 +94,7 @@ static void knowing_a_hash_is_no_permission(void **state)
     other.node = "n5";
     scenario_define(sim->nodes[0], &other);
     struct sim_content request = put(sim->nodes[0], 8000);
+    sim_run(sim, SECONDS(5)); // in the instant of an edit, the holder can be unreachable
     assert_int_equal(load(sim->nodes[3], &request), SIM_CONTENT_FOUND);
     sim->nodes[4]->is_malicious = true;
     assert_int_equal(load(sim->nodes[4], &request), SIM_CONTENT_UNREACHABLE);
