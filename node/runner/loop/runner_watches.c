@@ -11,11 +11,12 @@ static void authorize_watch(struct runner *runner, struct watchers_item *item, u
     context.allows_pause = true; // an edit during the pause must know which changes it drops
     int outcome = check_eligibility(&check, &context, &start);
     item->is_paused = check.is_paused;
+    item->is_elsewhere = check_is_placed_elsewhere(&check, outcome);
     if (outcome == 0)
         item->owner = check_share_owner(&check);
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
-    else if (check_is_placed_elsewhere(&check, outcome))
+    else if (item->is_elsewhere)
         watchers_leave(&runner->watchers, item);
     else if (outcome != 0 || check.user_error)
         watchers_disable(item, outcome ? REASON_NONE : check.user_error, check.user.name);

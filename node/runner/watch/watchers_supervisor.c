@@ -269,6 +269,19 @@ static void update_gaps(struct watchers *watchers, const struct definition *defi
             watch_gaps_close(&watchers->gaps, &watchers->items[i]->state);
 }
 
+// Deletes the triggers that earlier definitions placed on other nodes. Their start time is that of the last
+// beat, so a definition that brings the job here would repeat the files that were handled there since.
+static void delete_elsewhere(struct watchers *watchers, const struct definition *definition,
+                             const struct hash *id)
+{
+    for (size_t i = watchers->count; i-- > 0;) {
+        const struct watchers_item *item = watchers->items[i];
+        if (item->is_elsewhere && item->state.log.fd < 0 && is_of_job(item, definition) &&
+            !hash_equal(&item->definition, id))
+            delete_item(watchers, i);
+    }
+}
+
 bool watchers_register(struct watchers *watchers, const struct hash *definition)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -277,6 +290,7 @@ bool watchers_register(struct watchers *watchers, const struct hash *definition)
     if (!rollback_has_definition(&watchers->verified->rollback, definition) ||
         !definition_cache_decode(&watchers->verified->definitions, definition, &arena, &decoded))
         return false;
+    delete_elsewhere(watchers, &decoded, definition);
     bind_triggers(watchers, &decoded, definition, true);
     bind_triggers(watchers, &decoded, definition, false);
     update_gaps(watchers, &decoded, definition);

@@ -53,8 +53,9 @@ struct watchers_item { // one file trigger of one job
     uint16_t trigger;
     uint32_t wanted; // bits of enum definition_file_change
     uint64_t throttle_ms;
-    bool is_enabled; // the job may run here
-    bool is_paused;  // changes are collected, but not handed out
+    bool is_enabled;   // the job may run here
+    bool is_elsewhere; // the job is placed on other nodes; set by the caller of watchers_leave()
+    bool is_paused;    // changes are collected, but not handed out
 
     struct children_entry *watcher; // borrowed; NULL if none is running
     int output;                     // read end of the watcher's pipe, or -1

@@ -4,6 +4,7 @@ import glob
 import json
 import os
 import pathlib
+import signal
 import time
 
 import fleet
@@ -195,15 +196,19 @@ class FilesNotLost(fleet_case.FleetCase):
         self.expect("done.csv", "typo.cvs", "meanwhile.csv")
 
     def test_files_that_another_node_has_handled_do_not_run_again(self):
-        self.fleet.join("two", self.one)
+        two = self.fleet.join("two", self.one)
         self.add()
         self.one.run("set", "ingest", "--file", self.fleet.path("inn"))
         self.wait_only_watched("inn")
         self.one.run("set", "ingest", "--file", self.folder, "--node", "two")
         fleet.wait_until(lambda: not self.state(), 20, "the old state is deleted")
+        time.sleep(2)  # for a beat of the runner, which finds the job placed elsewhere
+        os.kill(self.one.runner, signal.SIGSTOP)  # no further beat before the edit, as on an idle node
         self.write("there")
         self.expect("there")
-        self.assertIn("start no run", self.one.run("set", "ingest", "--node", "one").stderr)
+        self.assertIn("start no run", two.run("set", "ingest", "--node", "one").stderr)
+        fleet.wait_until(lambda: self.one.ask("show", "ingest")["definition"]["version"] == 4, 20, "the edit has arrived")
+        os.kill(self.one.runner, signal.SIGCONT)
         self.wait_watched()
         self.write("here")
         fleet.wait_until(lambda: "here" in self.handled(), 20, "the new file is handled")
