@@ -4,6 +4,7 @@ import os
 import time
 
 import control
+import fleet
 import fleet_case
 import network
 import test_history_forgery as forgery
@@ -27,7 +28,9 @@ class LargeRevocations(fleet_case.FleetCase):
             node.stop()
         for node in two, three:
             node.start("--no-beacon")
-        two.run("rejoin", f"{three.address}:{network.PORT}")
+        # `rejoin` reports after 8 s, in which a busy machine does not verify so many entries.
+        fleet.wait_until(lambda: two.run("rejoin", f"{three.address}:{network.PORT}", status=None).returncode == fleet.DONE,
+                         120, "two has rejoined through three")
 
 
 if __name__ == "__main__":

@@ -70,7 +70,8 @@ static void reply_outcome(struct api *api, struct answer *answer, const struct m
     else
         answer_close(api->answers, answer, 1,
                      "no node of this fleet answers at %s; check that its agent is running and that the port "
-                     "is open for UDP and TCP in both directions",
+                     "is open for UDP and TCP in both directions. This node keeps trying, which may be all "
+                     "that a slow link needs",
                      text);
 }
 
