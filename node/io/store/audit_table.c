@@ -486,11 +486,15 @@ int audit_table_read(struct result_set *set, const struct effect_query *query)
     static const char of_all[] = "SELECT envelope FROM audit WHERE key < ?1 ORDER BY key DESC";
     static const char of_one[] =
         "SELECT envelope FROM audit WHERE subject = ?2 AND key < ?1 ORDER BY key DESC";
-    static const char by_arrival[] = "SELECT envelope, arrived FROM audit WHERE (arrived, key) < (?3, ?1) "
-                                     "AND ?2 IN ('', subject) ORDER BY arrived DESC, key DESC";
+    static const char all_by_arrival[] =
+        "SELECT envelope, arrived FROM audit WHERE (arrived, key) < (?3, ?1) "
+        "ORDER BY arrived DESC, key DESC";
+    static const char one_by_arrival[] =
+        "SELECT envelope, arrived FROM audit WHERE (arrived, key) < (?3, ?1) "
+        "AND subject = ?2 ORDER BY arrived DESC, key DESC";
     switch (query->kind) {
     case EFFECT_QUERY_AUDIT_ARRIVED:
-        return list_page(set, by_arrival, query);
+        return list_page(set, query->job[0] ? one_by_arrival : all_by_arrival, query);
     case EFFECT_QUERY_AUDIT_TIMES:
         return list_times(set, query->ids);
     case EFFECT_QUERY_AUDIT_KEYS:

@@ -234,6 +234,8 @@ static const char *const STEPS[] = {
     ("ALTER TABLE content ADD is_fetched INTEGER DEFAULT 0;"),
     // Whether the time of arrival is only another peer's word.
     ("ALTER TABLE audit ADD is_reported INTEGER DEFAULT 0;"),
+    // `history` looks up the predecessor of each edit that it lists.
+    ("CREATE INDEX audit_subject_arrived ON audit (subject, arrived, key);"),
 };
 
 size_t schema_version(void)

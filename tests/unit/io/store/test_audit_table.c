@@ -217,6 +217,36 @@ static void a_gap_keeps_only_its_own_share_from_being_fetched(void **state)
     assert_null(memmem(reply.data, reply.size, "flood", 5));
 }
 
+static int count_step(void *count)
+{
+    ++*(size_t *)count;
+    return 0;
+}
+
+static void the_newest_entry_of_a_job_is_found_without_reading_others(void **state)
+{
+    (void)state;
+    const struct audit_key end = audit_key_at(UINT64_MAX);
+    for (int64_t at_ms = 1; at_ms <= 1000; at_ms++)
+        pause_job(1, at_ms == 1 ? "old" : "flood", database.wall_ms = at_ms);
+    for (size_t i = 0; i < 2; i++) {
+        CLEANUP(buffer_deinit) struct buffer row = {0};
+        struct result_set set = {.database = &database,
+                                 .sink = &(struct result_set_sink){.on_row = keep_list, .context = &row}};
+        const struct effect_query query = {.kind = EFFECT_QUERY_AUDIT_ARRIVED,
+                                           .job = i ? "main/old" : "main/flood",
+                                           .ids = bytes_of(&end, sizeof end),
+                                           .until_ms = 2000,
+                                           .limit = 1};
+        size_t step_count = 0;
+        sqlite3_progress_handler(database.connection, 1, count_step, &step_count);
+        assert_int_equal(audit_table_read(&set, &query), 0);
+        sqlite3_progress_handler(database.connection, 0, NULL, NULL);
+        assert_true(row.size > 0);
+        assert_in_range(step_count, 1, 500);
+    }
+}
+
 static void an_event_expires_after_a_month(void **state)
 {
     (void)state;
@@ -454,6 +484,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_job_that_quotes_an_entry_does_not_stand_for_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_stays_while_its_record_is_stored, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_newest_entry_of_a_job_is_found_without_reading_others, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(an_event_expires_after_a_month, set_up, tear_down),
         cmocka_unit_test_setup_teardown(heavy_use_displaces_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_gap_keeps_only_its_own_share_from_being_fetched, set_up, tear_down),
