@@ -22,7 +22,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_HOLDER = 7,
     SEEN_EXPULSION = 8, // by node and signer; the mark is 1
     SEEN_SUCCESSOR = 9, // by the id of an authority entry; counts its children that the user has signed
-    SEEN_FETCH = 10,    // by job and the real path of a folder that `fetch` has created for it; the mark is 1
+    SEEN_FETCH = 10,    // by job and a folder that `fetch` has created for it; the mark is 1
     // By name, the highest incarnation that the user has signed, even if no agent has confirmed the record
     SEEN_OWN_JOB = 11,
     SEEN_OWN_SECRET = 12,
@@ -38,7 +38,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_EXCLUDES = 19,
     SEEN_EXPORT = 20, // see exported_jobs.h
     SEEN_NODE_FOLDER =
-        21, // by a real path and the node whose subfolder a download has made there; the mark is 1
+        21, // by a folder and the node whose subfolder a download has made there; the mark is 1
     SEEN_REMOVED =
         22, // by the record id of a version that was in effect when the user removed its job; the mark is 1
     // By job, incarnation and signer, the highest version; a zero signer stands for the user's own

@@ -38,6 +38,20 @@ static bool resolves_to(const char *text, const char *path)
     return resolved && strcmp(resolved, path) == 0;
 }
 
+struct hash destination_mark_key(enum seen_kind kind, const char *real_path, const char *name)
+{
+    uv_fs_t request;
+    const uv_stat_t status =
+        uv_fs_stat(NULL, &request, real_path, NULL) == 0 ? request.statbuf : (uv_stat_t){0};
+    uv_fs_req_cleanup(&request);
+    // The time of creation is better: an inode number is reused at once, and can change with a mount.
+    AUTO_FREE char *folder =
+        print_new("%llu.%ld %s",
+                  status.st_birthtim.tv_sec ? (unsigned long long)status.st_birthtim.tv_sec : status.st_ino,
+                  (long)status.st_birthtim.tv_nsec, real_path);
+    return seen_key(kind, folder, name);
+}
+
 static int on_created(void *context, int folder)
 {
     struct place *place = context;
@@ -191,7 +205,7 @@ static int check_subfolder(const struct destination *destination, const struct s
         return COMMAND_DONE;
     const bool is_doubtful = file_exists(AT_FDCWD, folder) || resolves_to(getenv("HOME"), path) ||
                              (caller && resolves_to(caller->home, path));
-    if (!is_doubtful || seen_get(session->trust.seen, seen_key(SEEN_NODE_FOLDER, path, name)) ||
+    if (!is_doubtful || seen_get(session->trust.seen, destination_mark_key(SEEN_NODE_FOLDER, path, name)) ||
         (!is_of_worker(&session->directory, name) && holds_only_nodes(session, path)))
         return COMMAND_DONE;
     return print_failure("the files of node %s would go among your own in %s; name a new or empty folder",
@@ -205,7 +219,7 @@ static void remember_subfolder(const struct destination *destination, const stru
         return;
     AUTO_FREE char *path = realpath(destination->path, NULL);
     if (path)
-        seen_raise(session->trust.seen, seen_key(SEEN_NODE_FOLDER, path, name), 1);
+        seen_raise(session->trust.seen, destination_mark_key(SEEN_NODE_FOLDER, path, name), 1);
 }
 
 int destination_download(struct destination *destination, struct session *session,

@@ -28,6 +28,10 @@ struct destination {
     bool has_unexpected;    // a download has failed for that reason
 };
 
+// Returns the key of a mark (seen_versions.h) for `name` in a folder. A later folder at that path has
+// another.
+struct hash destination_mark_key(enum seen_kind kind, const char *real_path, const char *name);
+
 // Downloads the files that a run has collected. Neither their node nor the agent is trusted.
 int destination_download(struct destination *destination, struct session *session,
                          const struct control_run *run) WARN_UNUSED;

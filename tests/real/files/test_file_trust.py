@@ -71,6 +71,7 @@ class FileTrust(fleet_case.FleetCase):
             self.assertIn("does not exist", self.sh(f"katydid fetch j {path}", 1))
         self.sh("test ! -e missing")  # or the next task of a run would get through
         self.sh("test ! -e d; katydid fetch j new; katydid fetch j new; katydid fetch j . --expect d")
+        self.assertIn("name a new folder", self.sh("rm -r new; sleep 0.1; mkdir new; katydid fetch j new", 1))
 
     def test_a_refused_link_does_not_make_its_target_a_folder_of_fetch(self):
         self.sh(f"katydid add j $U --operator {self.a.operator('bob')} --directory $PWD/src --collect d -- true; katydid run j --wait")

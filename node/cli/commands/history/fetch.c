@@ -69,7 +69,7 @@ static struct hash key_of_folder(const struct fetching *fetching, const char *re
 {
     char job[NAME_JOB_SIZE]; // the chunks of a batch count as one
     transient_strip(fetching->session->view.job, job);
-    return seen_key(SEEN_FETCH, job, real_path);
+    return destination_mark_key(SEEN_FETCH, real_path, job);
 }
 
 static bool is_users_key(const struct fetching *fetching, const struct node_id *signer)
