@@ -295,6 +295,8 @@ class RootKeys(Desk):
         self.await_status(two, "finding_authority_void")
         self.as_thief(self.one, "jobs")  # has seen an entry that this node never got
         self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
+        void = next(row["id"][:16] for row in two.ask("key", "log") if row["state"] == "void")
+        self.assertIn("--accept", two.run("key", "rotate", "root", "--head", void, "--root", self.recovery, status=fleet.FAILED).stderr)
         two.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery)
         self.await_status(two, "finding_authority_void", False)
 

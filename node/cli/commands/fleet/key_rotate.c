@@ -286,7 +286,7 @@ static int select_accepted(const struct command_line *line, struct rotation *rot
             "key log`, and name it with --head ENTRY");
     else
         rotation->accepted = log->chain[log->chain_count - 1];
-    rotation->has_fork = log->has_fork;
+    rotation->has_fork = log->has_fork || rotation->accepted->is_void;
     rotation->signer.number = rotation->accepted->number;
     rotation->signer.previous = rotation->accepted->id.hash;
     rotation->review_number =
@@ -435,8 +435,8 @@ static int try_entries(struct rotation *rotation)
     return COMMAND_DONE;
 }
 
-// The agent can hide the user's entries. Without --head, it can also have a thief's accepted. So can a fork,
-// whose valid branch may be the thief's imitation.
+// The agent can hide the user's entries. Without --head, it can also have a thief's accepted. So can a fork
+// or a void branch, which may be the thief's imitation.
 static int pass_accepted(const struct command_line *line, struct rotation *rotation)
 {
     const struct authority_log_entry *head = rotation->accepted;
