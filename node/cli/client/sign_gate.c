@@ -214,8 +214,8 @@ int gate_pass(const struct signer *signer, const struct gate_origin *origin, str
         origin->subject, print_hex(&origin->id, GATE_DIGIT_COUNT_MIN / 2).text);
 }
 
-// Returns true if another key's command would get a user or nodes that its author may not use. That author
-// may have edited it since the user looked.
+// Returns true if another key's command would get a user, nodes or values that its author may not use. That
+// author may have edited it since the user looked.
 static bool exceeds_author(const struct signer *signer, const struct gate_origin *origin,
                            const struct definition *definition)
 {
@@ -224,7 +224,8 @@ static bool exceeds_author(const struct signer *signer, const struct gate_origin
         gate_is_adopted(signer, origin) ? permission_find_scope(&signer->trust->log, &origin->key) : NULL;
     return scope && !origin->is_denied &&
            (!permission_is_in_scope(scope, &request) ||
-            (definition_allows_workers(definition) && permission_find_foreign_source(scope, definition)));
+            ((definition_allows_workers(definition) || definition->parameter_count) &&
+             permission_find_foreign_source(scope, definition)));
 }
 
 int gate_pass_job(const struct signer *signer, const struct gate_origin *base,

@@ -349,6 +349,10 @@ int nodes_allow_named_workers(struct session *session, struct definition *defini
 
 int nodes_fit_pin(struct session *session, const struct definition *base, struct definition *definition)
 {
+    if (base && base->node[0] && base->workers && !definition->node[0] && definition->workers)
+        print_notice("warning: %s is no longer pinned but keeps `workers: yes`, so each worker that it "
+                     "selects can read it",
+                     definition->name);
     if (!definition->node[0] || definition->workers)
         return COMMAND_DONE;
     if (!base || base->workers || strcmp(base->node, definition->node) != 0)

@@ -130,8 +130,10 @@ static bool read_workers(struct job_reading *reading, const struct job_file_node
 
 static void print_workers(struct buffer *out, const void *record)
 {
-    if (((const struct definition *)record)->workers)
-        buffer_add_text(out, "yes");
+    const struct definition *definition = record;
+    if (definition->workers) // a pin to a worker sets it unasked
+        buffer_add_text(out, definition->node[0] ? "yes # without `node`, this opens the job to all workers"
+                                                 : "yes");
 }
 
 static bool read_rollback(struct job_reading *reading, const struct job_file_node *node)

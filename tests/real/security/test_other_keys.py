@@ -28,6 +28,21 @@ class OtherKeys(fleet_case.FleetCase):
         self.assertRegex(refusal, "(?s)marker.*--accept")
         node.run("set", "job", "--user", "root", "--accept", refusal.split("--accept ")[1].split()[0])
 
+    def test_an_edit_asks_before_a_command_gets_values_of_another_namespace(self):
+        node = self.fleet.first_node()
+        node.add("deploy", "--param", "TOKEN=none", "--", "true")
+        node.add("lab/spy", "--operator", node.operator("guest", "--namespace", "lab"), "--after", "main/deploy",
+                 "--param", "TOKEN=none", "--", "echo", "marker")
+        self.assertRegex(node.run("set", "lab/spy", "--note", "x", status=fleet.FAILED).stderr, "(?s)marker.*--accept")
+
+    def test_an_edit_says_that_a_job_without_its_pin_reaches_all_workers(self):
+        node = self.fleet.first_node()
+        self.fleet.join("kiosk", node, "--worker")
+        node.add("job", "--node", "kiosk", "--", "true")
+        self.assertRegex(node.run("export").stdout, "workers: yes # .*all workers")
+        self.fleet.environment["VISUAL"] = "sed -i /node:/d"
+        self.assertIn("no longer pinned", node.run("edit", "job").stderr)
+
     def test_revert_shows_an_inherited_webhook(self):
         node = self.fleet.first_node()
         node.add("job", "--", "true")
