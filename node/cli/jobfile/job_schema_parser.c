@@ -323,6 +323,19 @@ static bool fill_user(struct job_reading *reading, const struct job_file_node *m
     return true;
 }
 
+static struct hash hash_as_read(const struct job_schema_job *job)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
+    struct definition written = job->definition;
+    for (size_t i = 0; i < written.trigger_count; i++) {
+        triggers[i] = written.triggers[i];
+        triggers[i].anchor_ms = job->anchored >> i & 1 ? triggers[i].anchor_ms : 0;
+    }
+    written.triggers = triggers;
+    written.zone = job->has_zone ? written.zone : "UTC";
+    return definition_content(&written);
+}
+
 bool job_schema_read(const struct job_file_node *map, const struct job_schema_context *context,
                      struct arena *arena, struct job_schema_job *job, struct job_file_error *ret_error)
 {
@@ -358,7 +371,10 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
     job->definition.triggers = job->triggers;
-    return is_read && count_errors(&reading) == error_count;
+    if (!is_read || count_errors(&reading) != error_count)
+        return false;
+    job->as_read = hash_as_read(job);
+    return true;
 }
 
 bool job_schema_may_be_default(const char *key)

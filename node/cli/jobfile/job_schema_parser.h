@@ -22,6 +22,7 @@ struct job_schema_job {
     struct job_file_position dst_place;
     // Bit i is set if the user gave trigger i an anchor, the time from which intervals count
     uint32_t anchored;
+    struct hash as_read; // of what the text says, without what defaults, the clock or later steps add
     // The jobs, events and patterns that were written without a namespace, with the one that they were given
     const char *const *short_names;
     size_t short_name_count;

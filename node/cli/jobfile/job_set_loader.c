@@ -388,24 +388,36 @@ void job_set_warn_of_groups(const struct job_set *set)
     free(jobs);
 }
 
-bool job_set_add_exported(struct job_set *set, const struct definition *job, struct job_file_error *ret_error)
+typedef void job_printer(const struct definition *definition, const char *name, struct buffer *out);
+
+static bool add_printed(struct job_set *set, const struct definition *job, job_printer *print,
+                        struct job_file_error *ret_error)
 {
     const struct job_schema_context context = {.user = "", .now_ms = clock_wall_ms()};
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
     char name[NAME_JOB_SIZE];
     name_join_job(job->namespace_name, job->name, name);
     buffer_add_text(&yaml, "katydid: 1\njobs:\n");
-    job_yaml_print_brief(job, name_short_job(name), &yaml);
+    print(job, name_short_job(name), &yaml);
     return job_set_add(set, buffer_view(&yaml), &context, ret_error);
 }
 
-bool job_set_is_export_of(const struct definition *wanted, const struct definition *job)
+bool job_set_add_exported(struct job_set *set, const struct definition *job, struct job_file_error *ret_error)
+{
+    return add_printed(set, job, job_yaml_print_brief, ret_error);
+}
+
+static bool is_print_of(const struct job_schema_job *wanted, const struct definition *job, job_printer *print)
 {
     CLEANUP(job_set_deinit) struct job_set set = {0};
     struct job_file_error error;
-    if (!job_set_add_exported(&set, job, &error) || set.job_count != 1)
+    return add_printed(&set, job, print, &error) && set.job_count == 1 &&
+           hash_equal(&set.jobs->as_read, &wanted->as_read);
+}
+
+bool job_set_is_export_of(const struct job_schema_job *wanted, const struct definition *job)
+{
+    if (wanted->attach_prefix) // those files may have changed
         return false;
-    job_change_keep_anchors(set.jobs, job);
-    set.jobs->definition.webhook = wanted->webhook; // no file says that
-    return job_yaml_is_same(wanted, &set.jobs->definition);
+    return is_print_of(wanted, job, job_yaml_print_brief) || is_print_of(wanted, job, job_yaml_print);
 }

@@ -22,9 +22,9 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
 // The same for the text that `export` prints for `job`.
 bool job_set_add_exported(struct job_set *set, const struct definition *job,
                           struct job_file_error *ret_error) WARN_UNUSED;
-// Returns true if `wanted` is what an unedited export of `job` reads as. A crafted record can differ from
-// that.
-bool job_set_is_export_of(const struct definition *wanted, const struct definition *job);
+// Returns true if `wanted` was read from an unedited export or draft of `job`. The definitions can still
+// differ, because a crafted record changes when it is printed, read and completed.
+bool job_set_is_export_of(const struct job_schema_job *wanted, const struct definition *job);
 // Adds the jobs of a file, or of stdin for "-". Its relative paths start beside `context->file` if that is
 // set. Returns a command_status and prints errors to stderr.
 int job_set_add_file(struct job_set *set, const char *path,

@@ -71,6 +71,20 @@ class SilentChanges(fleet_case.FleetCase):
         self.assertIn("main/padded was not signed", done.stderr)
         self.assertIn("is revoked", done.stdout)
 
+    def test_a_command_without_a_change_takes_over_no_job(self):
+        self.fleet.environment["VISUAL"] = "true"
+        self.node.add("first", "--every", "1h", "--", "true")
+        self.node.add("second", "--every", "1h", "--", "true")
+        odd = {"unsorted": {34: [forgery.encode({1: name, 2: b"1"}) for name in (b"B", b"A")]},
+               "hooked": {660: b"\1" * 32, 661: b"one", 662: 23999, 663: 1},  # without its trigger
+               "joined": {20: forgery.encode({1: 5, 16: [b"main/first", b"main/second"], 17: 1})}}  # without a window
+        for name, fields in odd.items():
+            with self.subTest(name):
+                self.define(name.encode(), fields | {9: self.number})
+                self.node.run("edit", name)
+                self.node.run("apply", "-", stdin=self.node.run("export", name).stdout)
+                self.assertEqual(self.node.ask("show", name)["definition"]["by"], "guest")
+
     def test_a_further_page_of_a_secret_has_its_own_row(self):
         for page in {}, {14: 1, 15: 1}:
             self.put(SECRET, {1: b"main", 2: b"URL", 3: 1, 4: 1, 5: self.first_stamp, 6: self.number, 10: os.urandom(32),

@@ -259,7 +259,7 @@ static int plan_job(void *context, const struct job_view *view)
                           !sign_has_higher_version(&plan->session.signer, base);
     bool is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
     is_same = is_same || (may_stay && exported_is_foreign(&plan->session.signer, &view->signed_) &&
-                          job_set_is_export_of(definition, base));
+                          job_set_is_export_of(job, base));
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
         RETURN_IF_ERROR(nodes_fit_pin(&plan->session, base, &job->definition));

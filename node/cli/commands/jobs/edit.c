@@ -51,6 +51,7 @@ struct editing {
     json_t *document; // for --json; empty until there is a result
     struct attachments attachments;
     struct buffer before; // owned: the job's YAML before the change
+    bool is_untouched;    // the user has changed nothing, although reading the job back may have
     struct job_set set;   // owned: the job as parsed after the change
 };
 
@@ -148,10 +149,8 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
     const struct trust_definition *before = &editing->view->signed_;
     bool is_same = !editing->base.repeats_release && before->permission == PERMISSION_GRANTED &&
                    !sign_has_higher_version(&editing->session->signer, &before->definition) &&
-                   (job_change_is_none(definition, &before->definition) ||
-                    job_yaml_is_same(definition, &before->definition) ||
-                    (exported_is_foreign(&editing->session->signer, before) &&
-                     job_set_is_export_of(definition, &before->definition)));
+                   (editing->is_untouched || job_change_is_none(definition, &before->definition) ||
+                    job_yaml_is_same(definition, &before->definition));
     if (is_same) {
         print_result(editing, &before->definition, false);
         rollout_view_notice_rejected(editing->view);
@@ -234,6 +233,7 @@ static int apply_edits(struct editing *editing)
         return status;
     }
     struct job_schema_job *job = &editing->set.jobs[0];
+    editing->is_untouched = job_set_is_export_of(job, &editing->view->signed_.definition);
     job_change_keep_anchors(job, &editing->view->signed_.definition);
     status = job_webhook_keep(job, editing->view, &editing->set.arena);
     if (status == COMMAND_DONE)
@@ -289,11 +289,20 @@ static int check_future(const struct command_line *line, const struct definition
     return status;
 }
 
+static bool has_job_option(const struct command_line *line)
+{
+    for (size_t i = 0; i < line->value_count; i++)
+        if (add_options_has(line->values[i].option->name))
+            return true;
+    return line->has_rest || command_line_has(line, "unset");
+}
+
 static int set(struct editing *editing)
 {
     const struct command_line *line = editing->line;
     const struct definition *before = &editing->view->signed_.definition;
     struct job_schema_job job;
+    editing->is_untouched = !has_job_option(line);
     RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
     RETURN_IF_ERROR(rollout_view_check_options(line, &job.definition));
     RETURN_IF_ERROR(job_webhook_keep(&job, editing->view, &editing->set.arena));
@@ -345,12 +354,7 @@ int commands_edit(const struct command_line *line)
 
 int commands_set(const struct command_line *line)
 {
-    bool has_change = line->has_rest;
-    for (size_t i = 0; i < line->value_count; i++) {
-        const char *option = line->values[i].option->name;
-        has_change |= add_options_has(option) || name_is_listed(option, "unset,again,wait-rollout");
-    }
-    if (!has_change)
+    if (!has_job_option(line) && !command_line_has(line, "again") && !command_line_has(line, "wait-rollout"))
         return print_usage(
             "specify what to change, like --daily 04:00; `katydid help set` lists the options");
     return batch_ref_is_meant(line) ? batches_change(line, TASK_CHANGE_PRIORITY, 0) : change(line, set);
