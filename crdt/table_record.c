@@ -338,7 +338,10 @@ struct envelope table_record_envelope(const struct table_record *record)
 
 struct node_id table_record_signer(const struct table_record *record)
 {
-    return table_record_envelope(record).signer;
+    struct node_id
+        signer; // without parsing, because a job's limits scan thousands of records for each new one
+    memcpy(signer.b, record->envelope + ENVELOPE_SIGNER_OFFSET, sizeof signer.b);
+    return signer;
 }
 
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret)

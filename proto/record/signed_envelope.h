@@ -82,6 +82,8 @@ enum {
     ENVELOPE_FORGED,       // the signature is invalid
 };
 
+enum { ENVELOPE_SIGNER_OFFSET = 2 }; // in the bytes of an envelope that envelope_parse() has accepted
+
 // Parses an envelope without checking its signature. Returns 0, ENVELOPE_SHORT, _TOO_LARGE or _VERSION_NEW.
 int envelope_parse(struct bytes input, struct envelope *ret_envelope) WARN_UNUSED;
 
