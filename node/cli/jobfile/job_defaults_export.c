@@ -3,8 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_schema_parser.h"
 #include "node/cli/output/arena_text.h"
+#include "proto/base/name_validation.h"
+
+// None of these decides what runs. A default such as `env` would give the author of a crontab a say in the
+// jobs that root adds to the file later.
+#define DEFAULT_KEYS "user,node,zone,catch_up,time_limit,background,privileges,busy,on_lost"
 
 enum {
     NAME_INDENT = 2,
@@ -75,17 +79,10 @@ static bool is_common(const struct blocks *blocks, const char *key, struct bytes
     return having == blocks->job_count && same >= 2 && 2 * same > having;
 }
 
-// Returns true if the value is a literal block. Its empty lines and comments are not part of `text`.
-static bool is_literal(const char *key, struct bytes text)
-{
-    const size_t value_at = KEY_INDENT + strlen(key) + strlen(": ");
-    return text.size > value_at && text.data[value_at] == '|';
-}
-
 static void extract_default(struct blocks *blocks, const char *key, struct buffer *defaults)
 {
     struct bytes text = find_majority(blocks, key);
-    if (!job_schema_may_be_default(key) || is_literal(key, text) || !is_common(blocks, key, text))
+    if (!name_is_listed(key, DEFAULT_KEYS) || !is_common(blocks, key, text))
         return;
     for (size_t i = 0; i < blocks->count; i++)
         blocks->items[i].is_default |= bytes_equal(blocks->items[i].text, text);

@@ -1,7 +1,7 @@
 // job_defaults_export.h - prints a job file with the values that most jobs share moved under `defaults:`.
 //
 // A key is moved if every job has it and more than half of the jobs (at least two) have the same value. The
-// other jobs keep their own value, so no job changes. Scripts of several lines are never moved.
+// other jobs keep their own value, so no job changes. Keys that decide what runs are never moved.
 #ifndef NODE_CLI_JOBFILE_JOB_DEFAULTS_EXPORT_H
 #define NODE_CLI_JOBFILE_JOB_DEFAULTS_EXPORT_H
 

@@ -254,12 +254,13 @@ static void cron_behavior_is_written_once_as_defaults(void **state)
     import_as("debian", "nas", "HOME=/srv\n@reboot a\n@daily b\nHOME=/opt\n@daily c\n");
     assert_string_equal(
         (const char *)file.data,
-        "katydid: 1\ndefaults:\n  zone: Europe/Berlin\n  catch_up: none\n  user: ops\n  directory: /srv\n"
-        "  env:\n    HOME: /srv\n    LANG: C\n    PATH: \"/usr/bin:/bin\"\n  node: nas\n  time_limit: none\n "
-        " background: "
-        "keep\n"
-        "  privileges: gain\n  busy: allow\n  on_lost: report\njobs:\n\n  # x\n"
-        "  nas.ops.a:\n    boot: true\n    shell: a\n  nas.ops.b:\n    cron: \"@daily\"\n    shell: b\n"
+        "katydid: 1\ndefaults:\n  zone: Europe/Berlin\n  catch_up: none\n  user: ops\n  node: nas\n"
+        "  time_limit: none\n  background: keep\n  privileges: gain\n  busy: allow\n  on_lost: report\n"
+        "jobs:\n\n  # x\n"
+        "  nas.ops.a:\n    boot: true\n    shell: a\n    directory: /srv\n"
+        "    env:\n      HOME: /srv\n      LANG: C\n      PATH: \"/usr/bin:/bin\"\n"
+        "  nas.ops.b:\n    cron: \"@daily\"\n    shell: b\n    directory: /srv\n"
+        "    env:\n      HOME: /srv\n      LANG: C\n      PATH: \"/usr/bin:/bin\"\n"
         "  nas.ops.c:\n    cron: \"@daily\"\n    shell: c\n    directory: /opt\n"
         "    env:\n      HOME: /opt\n      LANG: C\n      PATH: \"/usr/bin:/bin\"\n");
 }
@@ -316,6 +317,15 @@ static void scripts_that_begin_alike_stay_whole(void **state)
     assert_non_null(strstr((const char *)file.data, JOBS));
 }
 
+static void no_default_decides_what_a_later_job_runs(void **state)
+{
+    (void)state;
+    import_as("debian", "nas", "PATH=/home/eve:/bin\nHOME=/home/eve\n@daily a\n@daily b\n");
+    const uint8_t *jobs = memmem(file.data, file.size, "\njobs:", 6);
+    assert_non_null(memmem(file.data, (size_t)(jobs - file.data), "privileges:", 11));
+    assert_null(memmem(file.data, (size_t)(jobs - file.data), "eve", 3));
+}
+
 static int tear_down(void **state)
 {
     (void)state;
@@ -338,6 +348,7 @@ int main(void)
         cmocka_unit_test(an_import_is_a_job_file),
         cmocka_unit_test(cron_behavior_is_written_once_as_defaults),
         cmocka_unit_test(scripts_that_begin_alike_stay_whole),
+        cmocka_unit_test(no_default_decides_what_a_later_job_runs),
         cmocka_unit_test(settings_are_interpreted_per_dialect),
         cmocka_unit_test(starts_merged_by_dst_get_a_warning),
         cmocka_unit_test(names_are_stable_and_unique_per_machine),
