@@ -131,9 +131,10 @@ static int compare_seen(const struct trust *trust)
         return print_failure("the keys in %s belong to another fleet; choose the right ones with --keys",
                              trust->keys);
     if (!is_new && !trust_log_covers(&trust->log, &seen))
-        return print_failure("the agent's authority log lacks entry %llu, which was seen before; do not "
-                             "trust it, or remove %s/seen",
-                             (unsigned long long)seen.number, trust->keys);
+        return print_failure(
+            "the agent's authority log lacks entry %llu, which was seen before; do not "
+            "trust it, unless a thief signed that entry or the fleet was restored; then remove %s/seen",
+            (unsigned long long)seen.number, trust->keys);
     return is_new || authority_log_get_head(&trust->log).number > seen.number ? trust_remember_head(trust)
                                                                               : COMMAND_DONE;
 }
