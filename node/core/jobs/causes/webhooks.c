@@ -22,6 +22,7 @@
 
 enum {
     LIFETIME_MS = HOUR_MS, // of a request that travels as an ordinary event, for nodes of 1.0
+    SECRET_ROUND_MS = 250, // between two rounds of requests to the runner
     LOG_INTERVAL_MS_MIN = 1000,
     LOG_INTERVAL_MS_MAX = HOUR_MS / 4
 };
@@ -238,38 +239,83 @@ bool webhooks_find_missing_gateway(const struct trigger_sources *sources, const 
 
 // --- secrets ---
 
-static uint64_t secret_generation(const struct self *self)
+// Marks the webhook's secret as stale if the runner's answer can have changed. A replaced value is not used
+// meanwhile.
+static void note_secret(const struct self *self, struct webhook *webhook, const struct definition *definition)
 {
-    return self->table.secret_generation + self->authority.generation;
-}
-
-// Asks the runner for the webhook's secret, unless the value is known and cannot have changed. Returns true
-// if a reply will come.
-static bool request_secret(struct self *self, struct webhook *webhook, const struct definition *definition)
-{
-    const struct webhook_endpoint *endpoint = &webhook->endpoint;
-    if (!endpoint->needs_signature ||
-        (endpoint->secret.size && webhook->secret_generation == secret_generation(self)))
-        return false;
-    webhook->secret_generation = secret_generation(self);
     const struct table_job_page *page = table_job_page(
         table_find_secret(&self->table, definition->namespace_name, definition->webhook.secret), &self->id);
-    if (page)
-        runner_feed_bytes(self, table_record_bytes(page->record));
-    runner_feed_record(self, &endpoint->definition);
-    outbox_frame(&self->outbox,
-                 &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = endpoint->definition});
-    return true;
+    const struct hash id = page ? page->record->id.hash : (struct hash){{0}};
+    // Never 0, which a new webhook has. A change of the directory can only cure a refusal.
+    const uint64_t generation =
+        1 + self->authority.generation + (webhook->secret_problem.packed[0] ? self->directory.generation : 0);
+    if (!hash_equal(&id, &webhook->secret_page))
+        webhook->endpoint.secret = (struct webhook_secret){0};
+    else if (generation == webhook->trust_generation)
+        return;
+    webhook->secret_page = id;
+    webhook->trust_generation = generation;
+    webhook->is_secret_stale = true;
+}
+
+static uint64_t size_of_record(const struct self *self, const struct hash *id)
+{
+    const struct table_record *record = table_find_record(&self->table, &(struct record_id){*id});
+    return record ? record->size : 0;
+}
+
+// Nothing to do: webhooks_refresh() follows each event.
+static void end_pause(void *, struct timeout *)
+{
+}
+
+static void pause_if_stale(struct self *self, struct webhooks *webhooks)
+{
+    if (webhooks->has_stale_secrets && !webhooks->awaited_count)
+        timer_start(&self->timers, &webhooks->secret_timer, self->now_ms + SECRET_ROUND_MS, end_pause, NULL);
+}
+
+// Asks the runner for one round of stale secrets. The listener gets no update until all are answered, so
+// restricted keys get a small part, at their own pace.
+static void request_secrets(struct self *self, struct webhooks *webhooks)
+{
+    static const struct share_amount ROUND[] = {{.bytes = 16 * 1024 * 1024},
+                                                {32, 256 * 1024}}; // by is_restricted
+    struct share_amount sent[COUNT_OF(ROUND)] = {0};
+    webhooks->has_stale_secrets = false;
+    for (size_t i = 0; i < webhooks->count; i++) {
+        struct webhook *webhook = &webhooks->items[i];
+        const struct hash *definition = &webhook->endpoint.definition;
+        const bool is_restricted = webhook->endpoint.owner.class == SHARE_RESTRICTED;
+        if (!webhook->is_secret_stale || !webhook->endpoint.port)
+            continue;
+        if (share_reaches(sent[is_restricted], ROUND[is_restricted]) ||
+            (is_restricted && !runner_feed_charge(self, definition))) {
+            webhooks->has_stale_secrets = true;
+            continue;
+        }
+        runner_feed_record(self, &webhook->secret_page);
+        runner_feed_record(self, definition);
+        outbox_frame(&self->outbox, &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = *definition});
+        sent[is_restricted].count++;
+        sent[is_restricted].bytes +=
+            size_of_record(self, &webhook->secret_page) + size_of_record(self, definition);
+        webhook->is_secret_stale = false;
+        webhooks->awaited_count++;
+    }
+    pause_if_stale(self, webhooks);
 }
 
 void webhooks_on_secret(struct trigger_sources *sources, const struct frame *frame)
 {
     struct webhooks *webhooks = &sources->webhooks;
     webhooks->awaited_count -= webhooks->awaited_count > 0;
+    webhooks->generation++;
+    pause_if_stale(sources->self, webhooks);
     for (size_t i = 0; i < webhooks->count; i++) {
         struct webhook *webhook = &webhooks->items[i];
         struct webhook_secret *secret = &webhook->endpoint.secret;
-        if (!hash_equal(&webhook->endpoint.definition, &frame->record))
+        if (webhook->is_secret_stale || !hash_equal(&webhook->endpoint.definition, &frame->record))
             continue;
         *secret =
             (struct webhook_secret){.size = frame->data.size <= sizeof secret->data ? frame->data.size : 0};
@@ -340,7 +386,9 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
     for (size_t i = 0, at = 0; i < definition->parameter_count; i++)
         at +=
             (size_t)snprintf(endpoint->parameters + at, NAME_SIZE + 1, "%s,", definition->parameters[i].name);
-    list->awaited_count += endpoint->port && request_secret(sources->self, webhook, definition);
+    if (endpoint->needs_signature)
+        note_secret(sources->self, webhook, definition);
+    list->has_stale_secrets |= webhook->is_secret_stale && endpoint->port;
     if (!is_authorized)
         webhook->state = (struct reason){0}; // `status` reports the job itself as denied
     else if (!is_allowed)
@@ -404,6 +452,7 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
     struct webhooks list = {.generation = old->generation + 1,
                             .trust_generation = trust_generation,
                             .log_timer = old->log_timer,
+                            .secret_timer = old->secret_timer,
                             .policy = old->policy,
                             .awaited_count = old->awaited_count};
     JOBS_FOR_EACH (i, sources->jobs) {
@@ -428,11 +477,14 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
 void webhooks_refresh(struct trigger_sources *sources)
 {
     struct webhooks *webhooks = &sources->webhooks;
-    const struct self *self = sources->self;
-    const uint64_t trust_generation = self->directory.generation + secret_generation(self);
+    struct self *self = sources->self;
+    const uint64_t trust_generation =
+        self->directory.generation + self->table.secret_generation + self->authority.generation;
     if (self->is_loaded &&
         (webhooks->is_stale || (webhooks->is_used && webhooks->trust_generation != trust_generation)))
         rebuild(sources, trust_generation);
+    if (webhooks->has_stale_secrets && !webhooks->awaited_count && !timer_is_running(&webhooks->secret_timer))
+        request_secrets(self, webhooks);
     webhooks->is_ready = self->is_ready && webhooks->policy.is_known && !webhooks->awaited_count;
 }
 

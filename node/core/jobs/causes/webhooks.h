@@ -95,10 +95,11 @@ struct webhook_report {
 struct webhook {
     struct webhook_endpoint endpoint; // must be the first member
     uint64_t version;                 // of the job
-    struct reason state; // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
-    int64_t state_ms;    // wall time of the last change of `state`
-    uint64_t
-        secret_generation; // of the secrets and the authority log when the runner was asked for the secret
+    struct reason state;       // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
+    int64_t state_ms;          // wall time of the last change of `state`
+    struct hash secret_page;   // id of the record that holds the secret for this node, or zero
+    uint64_t trust_generation; // see note_secret()
+    bool is_secret_stale;      // the runner has yet to be asked about that record
     struct reason secret_problem; // why the runner has not given it; or empty
     struct webhook_refusals {
         uint64_t unlogged_count, log_ms,
@@ -111,11 +112,13 @@ struct webhook {
 struct webhooks {
     struct webhook *items; // owned; sorted by job
     size_t count, capacity;
-    uint64_t generation;       // incremented when the endpoints may have changed
-    uint64_t trust_generation; // of the directory, secrets and authority log when `items` was built
-    struct timeout log_timer;  // runs while refusals wait to be logged
-    size_t awaited_count;      // requests for secrets that the runner has yet to answer
-    bool is_ready; // the listener may use the endpoints: they have their secrets, and the node has started
+    uint64_t generation;         // incremented when the endpoints may have changed
+    uint64_t trust_generation;   // of the directory, secrets and authority log when `items` was built
+    struct timeout log_timer;    // runs while refusals wait to be logged
+    size_t awaited_count;        // requests for secrets that the runner has yet to answer
+    struct timeout secret_timer; // runs between two rounds of such requests
+    bool has_stale_secrets;
+    bool is_ready; // the listener may use the endpoints: no such round is open, and the node has started
     bool is_stale;
     bool is_used;           // some job has a webhook, on any node
     struct webhook_policy { // from the runner's heartbeats
