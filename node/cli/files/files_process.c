@@ -44,8 +44,9 @@ static struct {
     size_t count, capacity;
 } stamps;                          // of the entries of a tree, sorted
 static const char *partial_folder; // is emptied after a failure
-static size_t part_count;          // of the archives that are in the tree so far
-static bool is_repair;             // the tree has only intact entries, but not all
+static uint64_t repeated_bytes; // of the archives that are in the tree more than once, and in the store once
+static size_t part_count;       // of the archives that are in the tree so far
+static bool is_repair;          // the tree has only intact entries, but not all
 
 static void clear(const char *folder)
 {
@@ -237,7 +238,8 @@ static bool exceeds_share(const struct archive_target *target)
 {
     struct statvfs disk;
     return fstatvfs(target->directory, &disk) == 0 && disk.f_blocks &&
-           (target->part_count > files_space_bytes(target->directory) / disk.f_frsize ||
+           (target->part_count + repeated_bytes / disk.f_frsize >
+                files_space_bytes(target->directory) / disk.f_frsize ||
             (disk.f_files && target->part_count > disk.f_favail));
 }
 
@@ -311,6 +313,8 @@ static void write_values(const char *folder, struct bytes values)
 static void unpack_tasks(struct content_stream stream, struct buffer *index, const char *folder)
 {
     struct task_index_entry entry;
+    AUTO_FREE struct hash *unpacked = NULL; // sorted
+    size_t count = 0, capacity = 0, at;
     for (struct reader entries = reader_of(bytes_of(index->data + 1, index->size - 1));
          reader_has_more(&entries);) {
         if (!task_index_next(&entries, &entry))
@@ -328,9 +332,14 @@ static void unpack_tasks(struct content_stream stream, struct buffer *index, con
                 fail_at(path);
         } else {
             write_values(path, entry.values);
+            part_count += 2; // the folder and the values
             if (!entry.files.size_bytes)
                 continue;
             require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");
+            if (sorted_find(SORTED(unpacked, count, sorted_by_hash), &entry.files.hash, &at))
+                repeated_bytes += entry.files.size_bytes;
+            else
+                *SORTED_INSERT(unpacked, count, capacity, at) = entry.files.hash;
             unpack_archive(&stream, path);
         }
     }

@@ -233,6 +233,22 @@ class Staging(FilesCase):
             finally:
                 subprocess.run(["umount", "-l", folder], check=True)
 
+    @needs.mounts
+    def test_so_do_the_copies_of_one_archive(self):
+        one, data = self.fleet.first_node(), self.write("data", os.urandom(2**19))
+        folder = os.path.join(one.directory, "files")
+        os.mkdir(folder)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", folder], check=True)
+        try:
+            one.add("up", "--event", "x", "--shards", "12", "--collect", data, "--", "true")
+            one.add("down", "--after", "up", "--upstream-files", "--", "true")
+            one.run("run", "up")
+            fleet.wait_until(lambda: one.ended("down") or any(
+                run["waits_for_code"] == "waits_for_repair" for run in one.ask("queue")["items"][0]["runs"]), 60, "the run ends or waits")
+            self.assertEqual(one.ended("down"), [])
+        finally:
+            subprocess.run(["umount", "-l", folder], check=True)
+
     def test_a_policy_that_lists_commands_must_also_allow_files(self):
         one = self.fleet.node("one")
         one.init()
