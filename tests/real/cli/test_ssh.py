@@ -159,6 +159,7 @@ class Laptop(fleet_case.FleetCase):
         self.shell("katydid add other AS -- false; katydid run other --env TO=old --wait", fleet.FAILED)
         self.assertRegex(self.shell("katydid retry other", fleet.FAILED), "(?s)TO=old.*--accept")
         self.assertIn("--gateway", self.shell("katydid hook add job", fleet.USAGE))
+        self.assertIn("check the address", self.shell("katydid hook add job --gateway nas"))
 
     def test_the_host_chooses_no_step_and_no_new_account(self):
         self.nas.add("first", "--", "false")

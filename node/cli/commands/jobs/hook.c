@@ -390,6 +390,10 @@ static int report(struct session *session, const struct definition *definition, 
     for (size_t i = 0; token[0] && i < json_array_size(gateways); i++)
         json_array_append_new(urls, url_of(session, &definition->webhook,
                                            json_string_value(json_array_get(gateways, i)), token));
+    if (token[0] && session->client.is_elsewhere && !definition->webhook.is_loopback)
+        print_notice("warning: only the agent says where %s is; check the address in the URL, because "
+                     "whoever has it gets the token",
+                     definition->webhook.gateways);
     RESULT_SHOW(json_pack("{s:s, s:o, s:O}", "job", name, "version", document_number(definition->version),
                           "urls", urls),
                 token[0] ? print_urls(name, urls)
