@@ -528,6 +528,7 @@ class Gate(fleet_case.FleetCase):
         for job, shown in ("job", "first"), ("bobs", "bobs"), ("printed", "old"):
             self.refused(shown, "set", job, "--note", "x")
         self.assertIn("revoked the key of bob", node.run("doctor", status=fleet.FAILED).stdout)
+        self.refused("old", "apply", "-", stdin=node.run("export", "printed").stdout + "    note: x\n")
 
     def test_an_edit_outranks_withheld_versions(self):
         node, requests, unchanged = self.node, [], self.node.run("export").stdout

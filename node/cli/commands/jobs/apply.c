@@ -121,7 +121,8 @@ static struct gate_origin find_inherited(const struct plan *plan, const struct j
         plan->revert ? *GATE_TYPED : exported_find_origin(&plan->session.signer, wanted, job->signed_by);
     if (!view->row)
         return exported;
-    struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
+    struct gate_origin origin =
+        (plan->replaces ? gate_origin_of_base : gate_origin_of_job)(&plan->session.trust, &view->signed_);
     if (job->attach_prefix)
         origin.attached = (struct content_ref){0};
     const bool is_copy = origin.is_denied || origin.is_outdated;

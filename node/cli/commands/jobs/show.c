@@ -60,7 +60,7 @@ static void add_author(const struct display *display, const struct trust_definit
                        struct buffer *yaml)
 {
     const struct definition *job = &version->definition, *present = &display->view->signed_.definition;
-    struct gate_origin origin = gate_origin_of_job(display->trust, version);
+    struct gate_origin origin = gate_origin_of_base(display->trust, version);
     origin.is_outdated &= version == &display->view->signed_; // a conflict has lost to a later stamp
     origin.is_unproven = job->incarnation != present->incarnation || job->version != present->version;
     exported_print_author(display->trust, &origin, yaml);
@@ -261,7 +261,7 @@ static int add_job(void *context, const struct job_view *view)
         exporting->session->client.skipped_count -= view->signed_.permission != PERMISSION_GRANTED;
         return COMMAND_DONE;
     }
-    const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
+    const struct gate_origin origin = gate_origin_of_base(&exporting->session->trust, &view->signed_);
     exported_remember(&exporting->session->trust, &view->signed_.definition, &origin.key);
     if (gate_warn(&origin))
         buffer_add_format(exporting->yaml,
