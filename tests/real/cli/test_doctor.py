@@ -527,7 +527,7 @@ class Ports(Case):
     def test_a_firewall_that_drops_udp(self):
         one, two = self.two_nodes()
         self.fleet.network.block_datagrams(one.index, two.index)
-        self.wait_for(one, r"^two is reachable over TCP but not UDP: .*192\.0\.2\.2:5289", seconds=90)
+        self.wait_for(one, r"^two is reachable over TCP but not UDP; .*192\.0\.2\.2:5289", seconds=90)
 
     def test_a_firewall_that_drops_tcp_and_then_all(self):
         one, two = self.two_nodes()
