@@ -275,21 +275,22 @@ static void pause_if_stale(struct self *self, struct webhooks *webhooks)
         timer_start(&self->timers, &webhooks->secret_timer, self->now_ms + SECRET_ROUND_MS, end_pause, NULL);
 }
 
-// Asks the runner for one round of stale secrets. The listener gets no update until all are answered, so
-// restricted keys get a small part, at their own pace.
+// Asks the runner for one round of stale secrets. The listener gets no update until all are answered, so each
+// restricted key gets a small part, at its own pace.
 static void request_secrets(struct self *self, struct webhooks *webhooks)
 {
-    static const struct share_amount ROUND[] = {{.bytes = 16 * 1024 * 1024},
-                                                {32, 256 * 1024}}; // by is_restricted
-    struct share_amount sent[COUNT_OF(ROUND)] = {0};
+    static const struct share_amount RESTRICTED = {32, 256 * 1024},
+                                     UNRESTRICTED = {.bytes = 16 * 1024 * 1024};
+    CLEANUP(share_deinit) struct share_accounts sent = {0};
     webhooks->has_stale_secrets = false;
     for (size_t i = 0; i < webhooks->count; i++) {
         struct webhook *webhook = &webhooks->items[i];
         const struct hash *definition = &webhook->endpoint.definition;
-        const bool is_restricted = webhook->endpoint.owner.class == SHARE_RESTRICTED;
+        const struct share_owner *owner = &webhook->endpoint.owner;
+        const bool is_restricted = owner->class == SHARE_RESTRICTED;
         if (!webhook->is_secret_stale || !webhook->endpoint.port)
             continue;
-        if (share_reaches(sent[is_restricted], ROUND[is_restricted]) ||
+        if (share_reaches(share_used(&sent, &owner->id), is_restricted ? RESTRICTED : UNRESTRICTED) ||
             (is_restricted && !runner_feed_charge(self, definition))) {
             webhooks->has_stale_secrets = true;
             continue;
@@ -297,9 +298,8 @@ static void request_secrets(struct self *self, struct webhooks *webhooks)
         runner_feed_record(self, &webhook->secret_page);
         runner_feed_record(self, definition);
         outbox_frame(&self->outbox, &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = *definition});
-        sent[is_restricted].count++;
-        sent[is_restricted].bytes +=
-            size_of_record(self, &webhook->secret_page) + size_of_record(self, definition);
+        const uint64_t size = size_of_record(self, &webhook->secret_page) + size_of_record(self, definition);
+        share_charge(&sent, owner, (struct share_amount){1, size});
         webhook->is_secret_stale = false;
         webhooks->awaited_count++;
     }
