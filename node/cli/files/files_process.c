@@ -315,6 +315,9 @@ static void unpack_tasks(struct content_stream stream, struct buffer *index, con
     struct task_index_entry entry;
     AUTO_FREE struct hash *unpacked = NULL; // sorted
     size_t count = 0, capacity = 0, at;
+    CLEANUP(file_close_fd) int top = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (top < 0)
+        fail_at(folder);
     for (struct reader entries = reader_of(bytes_of(index->data + 1, index->size - 1));
          reader_has_more(&entries);) {
         if (!task_index_next(&entries, &entry))
@@ -331,8 +334,11 @@ static void unpack_tasks(struct content_stream stream, struct buffer *index, con
             if (errno != EEXIST)
                 fail_at(path);
         } else {
+            part_count += 2 + entry.values.size / 4096; // the folder and the values
+            if (!files_space_bytes(top) ||
+                exceeds_share(&(struct archive_target){.directory = top, .part_count = part_count}))
+                end(FILES_NO_SPACE, "");
             write_values(path, entry.values);
-            part_count += 2; // the folder and the values
             if (!entry.files.size_bytes)
                 continue;
             require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");

@@ -249,6 +249,23 @@ class Staging(FilesCase):
         finally:
             subprocess.run(["umount", "-l", folder], check=True)
 
+    @needs.mounts
+    def test_so_do_the_folders_of_tasks_without_files(self):
+        one = self.fleet.first_node()
+        folder = os.path.join(one.directory, "files")
+        os.mkdir(folder)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "nr_inodes=70", "tmpfs", folder], check=True)
+        try:
+            self.write("data0", b"1")  # of the first task
+            one.add("up", "--shards", "25", "--collect", self.fleet.path("data$KATYDID_SHARD"), "--shell", "echo a=1 >>$KATYDID_OUTPUT")
+            one.add("down", "--after", "up", "--upstream-files", "--", "true")
+            one.run("run", "up")
+            fleet.wait_until(lambda: one.ended("down") or any(
+                run["waits_for_code"] == "waits_for_repair" for run in one.ask("queue")["items"][0]["runs"]), 60, "the run ends or waits")
+            self.assertEqual(one.ended("down"), [])
+        finally:
+            subprocess.run(["umount", "-l", folder], check=True)
+
     def test_a_policy_that_lists_commands_must_also_allow_files(self):
         one = self.fleet.node("one")
         one.init()
