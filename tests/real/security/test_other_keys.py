@@ -1,6 +1,7 @@
 # test_other_keys.py - what the jobs of another key can do to the owner's commands.
 import fleet
 import fleet_case
+import suite
 
 
 class OtherKeys(fleet_case.FleetCase):
@@ -42,6 +43,20 @@ class OtherKeys(fleet_case.FleetCase):
         self.assertRegex(node.run("export").stdout, "workers: yes # .*all workers")
         self.fleet.environment["VISUAL"] = "sed -i /node:/d"
         self.assertIn("no longer pinned", node.run("edit", "job").stderr)
+
+    @suite.slow
+    def test_a_webhook_url_has_no_address_of_a_former_namesake(self):
+        one = self.fleet.first_node()
+        one.add("job", "--node", "one", "--", "true")
+        for number in range(4):  # `members` lists namesakes in the order of their random ids
+            gate = self.fleet.node(f"gate{number}")
+            gate.run("join", "-", "--name", "gate", stdin=one.run("invite").stdout)
+            gate.start()
+            if number == 0:
+                one.run("hook", "add", "job", "--gateway", "gate")
+            self.assertIn(f"//{gate.address}:", one.run("hook", "rotate", "job").stdout)
+            gate.kill()
+            fleet.wait_until(lambda: sum(row["state"] != "dead" for row in one.ask("members")["items"]) == 1, 60, "it is offline")
 
     def test_revert_shows_an_inherited_webhook(self):
         node = self.fleet.first_node()

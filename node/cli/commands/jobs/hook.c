@@ -347,6 +347,15 @@ static int read_options(const struct command_line *line, struct arena *arena,
 
 // ---- add, set, rotate and rm ----
 
+// Returns true if the signed records make that node the peer with this name. A former holder may have been
+// stolen.
+static bool is_gateway(const struct session *session, const struct node_id *id, const char *name)
+{
+    const struct directory_node *node = directory_find(&session->directory, id);
+    return node && strcmp(node->name, name) == 0 && !node->is_revoked && !node->is_worker &&
+           !node->has_lost_name;
+}
+
 // Returns the URL of one gateway, with its name as the host if its address is unknown.
 static json_t *url_of(struct session *session, const struct definition_webhook *webhook, const char *gateway,
                       const char *token)
@@ -357,7 +366,7 @@ static json_t *url_of(struct session *session, const struct definition_webhook *
     struct address address;
     client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply))
-        if (!webhook->is_loopback && strcmp(reply.is.member.name, gateway) == 0 &&
+        if (!webhook->is_loopback && is_gateway(session, &reply.is.member.node, gateway) &&
             address_parse(reply.is.member.address, 0, &address)) {
             address.port = (uint16_t)webhook->port;
             address_print(&address, host.text);
@@ -382,7 +391,7 @@ static int report(struct session *session, const struct definition *definition, 
     json_auto_t *gateways = split_list(definition->webhook.gateways, ",");
     json_auto_t *urls = json_array();
     const uint64_t deadline_ms = clock_now_ms() + CONFIRM_MS;
-    int status = COMMAND_DONE;
+    int status = nodes_load(session); // without them, a URL has the gateway's name
     for (size_t i = 0; i < json_array_size(gateways); i++)
         if (confirm_gateway(session, definition, json_string_value(json_array_get(gateways, i)),
                             deadline_ms) != COMMAND_DONE)
