@@ -529,6 +529,8 @@ class Gate(fleet_case.FleetCase):
             self.refused(shown, "set", job, "--note", "x")
         self.assertIn("revoked the key of bob", node.run("doctor", status=fleet.FAILED).stdout)
         self.refused("old", "apply", "-", stdin=node.run("export", "printed").stdout + "    note: x\n")
+        self.fleet.environment["VISUAL"] = "sed -i '$a\\    note: x'"
+        self.refused("old", "apply", node.run("edit", "printed", status=fleet.FAILED).stderr.split()[-1])
 
     def test_an_edit_outranks_withheld_versions(self):
         node, requests, unchanged = self.node, [], self.node.run("export").stdout

@@ -60,13 +60,18 @@ static int write_text(struct editing *editing)
     static const char HEAD[] =
         "# Save and quit to sign this as the next version. Quit without changes to cancel.\n"
         "katydid: 1\njobs:\n";
+    CLEANUP(buffer_deinit) struct buffer draft = {0};
+    const struct gate_origin origin = gate_origin_of_base(&editing->session->trust, &editing->view->signed_);
+    buffer_add(&draft, editing->before.data, editing->before.size);
+    if (origin.is_outdated) // `apply` of the draft knows the other doubts from exported_remember()
+        exported_print_author(&editing->session->trust, &origin, &draft);
     // A draft may be applied where it is, and must then find no other user's files beside it.
     snprintf(editing->folder, sizeof editing->folder, "/tmp/katydid-edit-XXXXXX");
     const bool has_folder = mkdtemp(editing->folder);
     snprintf(editing->path, sizeof editing->path, "%s/job.yaml", editing->folder);
     int file = has_folder ? open(editing->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
-    bool is_written = file >= 0 && dprintf(file, "%s%.*s", HEAD, (int)editing->before.size,
-                                           (const char *)editing->before.data) > 0;
+    bool is_written =
+        file >= 0 && dprintf(file, "%s%.*s", HEAD, (int)draft.size, (const char *)draft.data) > 0;
     if (file >= 0)
         close(file);
     return is_written ? COMMAND_DONE : print_failure("%s: %s", editing->path, strerror(errno));
