@@ -320,7 +320,7 @@ static void scripts_that_begin_alike_stay_whole(void **state)
 static void no_default_decides_what_a_later_job_runs(void **state)
 {
     (void)state;
-    import_as("debian", "nas", "PATH=/home/eve:/bin\nHOME=/home/eve\n@daily a\n@daily b\n");
+    import_as("debian", "nas", "PATH=/opt/eve:/bin\nHOME=/opt/eve\n@daily a\n@daily b\n");
     const uint8_t *jobs = memmem(file.data, file.size, "\njobs:", 6);
     assert_non_null(memmem(file.data, (size_t)(jobs - file.data), "privileges:", 11));
     assert_null(memmem(file.data, (size_t)(jobs - file.data), "eve", 3));
