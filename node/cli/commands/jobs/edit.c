@@ -63,8 +63,7 @@ static int write_text(struct editing *editing)
     CLEANUP(buffer_deinit) struct buffer draft = {0};
     const struct gate_origin origin = gate_origin_of_base(&editing->session->trust, &editing->view->signed_);
     buffer_add(&draft, editing->before.data, editing->before.size);
-    if (origin.is_outdated) // `apply` of the draft knows the other doubts from exported_remember()
-        exported_print_author(&editing->session->trust, &origin, &draft);
+    exported_print_author(&editing->session->trust, &origin, &draft);
     // A draft may be applied where it is, and must then find no other user's files beside it.
     snprintf(editing->folder, sizeof editing->folder, "/tmp/katydid-edit-XXXXXX");
     const bool has_folder = mkdtemp(editing->folder);
