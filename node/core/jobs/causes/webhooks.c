@@ -21,8 +21,9 @@
 #include <string.h>
 
 enum {
-    LIFETIME_MS = HOUR_MS, // of a request that travels as an ordinary event, for nodes of 1.0
-    SECRET_ROUND_MS = 250, // between two rounds of requests to the runner
+    LIFETIME_MS = HOUR_MS,              // of a request that travels as an ordinary event, for nodes of 1.0
+    ROUND_BYTES_MAX = 32 * 1024 * 1024, // of all keys: half of what the link to the runner queues
+    SECRET_ROUND_MS = 250,              // between two rounds of requests to the runner
     LOG_INTERVAL_MS_MIN = 1000,
     LOG_INTERVAL_MS_MAX = HOUR_MS / 4
 };
@@ -282,6 +283,7 @@ static void request_secrets(struct self *self, struct webhooks *webhooks)
     static const struct share_amount RESTRICTED = {32, 256 * 1024},
                                      UNRESTRICTED = {.bytes = 16 * 1024 * 1024};
     CLEANUP(share_deinit) struct share_accounts sent = {0};
+    uint64_t total_bytes = 0;
     webhooks->has_stale_secrets = false;
     for (size_t i = 0; i < webhooks->count; i++) {
         struct webhook *webhook = &webhooks->items[i];
@@ -290,7 +292,8 @@ static void request_secrets(struct self *self, struct webhooks *webhooks)
         const bool is_restricted = owner->class == SHARE_RESTRICTED;
         if (!webhook->is_secret_stale || !webhook->endpoint.port)
             continue;
-        if (share_reaches(share_used(&sent, &owner->id), is_restricted ? RESTRICTED : UNRESTRICTED) ||
+        if (total_bytes >= ROUND_BYTES_MAX ||
+            share_reaches(share_used(&sent, &owner->id), is_restricted ? RESTRICTED : UNRESTRICTED) ||
             (is_restricted && !runner_feed_charge(self, definition))) {
             webhooks->has_stale_secrets = true;
             continue;
@@ -299,6 +302,7 @@ static void request_secrets(struct self *self, struct webhooks *webhooks)
         runner_feed_record(self, definition);
         outbox_frame(&self->outbox, &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = *definition});
         const uint64_t size = size_of_record(self, &webhook->secret_page) + size_of_record(self, definition);
+        total_bytes += size;
         share_charge(&sent, owner, (struct share_amount){1, size});
         webhook->is_secret_stale = false;
         webhooks->awaited_count++;
