@@ -55,8 +55,18 @@ class OtherKeys(fleet_case.FleetCase):
             if number == 0:
                 one.run("hook", "add", "job", "--gateway", "gate")
             self.assertIn(f"//{gate.address}:", one.run("hook", "rotate", "job").stdout)
+            for old in (row["id"] for row in one.ask("members")["items"] if row["state"] == "dead"):
+                self.assertIn("no longer holds", one.run("hook", "set", "job", "--gateway", old, status=fleet.FAILED).stderr)
             gate.kill()
             fleet.wait_until(lambda: sum(row["state"] != "dead" for row in one.ask("members")["items"]) == 1, 60, "it is offline")
+
+    def test_a_draft_names_its_revoked_author(self):
+        node = self.fleet.first_node()
+        node.add("old", "--operator", node.operator("bob"), "--", "echo", "marker")
+        node.run("key", "revoke", "bob")
+        self.fleet.environment["VISUAL"] = "sed -i s/old:/new:/"
+        draft = node.run("edit", "old", status=fleet.FAILED).stderr.split("your text is in ")[1].split()[0]
+        self.assertRegex(node.run("apply", draft, status=fleet.FAILED).stderr, "(?s)marker.*--accept")
 
     def test_revert_shows_an_inherited_webhook(self):
         node = self.fleet.first_node()

@@ -228,18 +228,32 @@ static int retire_gateways(const struct definition_webhook *before, struct arena
     return COMMAND_DONE;
 }
 
+// A webhook names its gateways, so another node would get the token and the requests.
+static int check_holder(const struct directory_node *node)
+{
+    if (!node->has_lost_name && !node->is_revoked)
+        return COMMAND_DONE;
+    return print_failure("that node no longer holds the name %s, so it cannot be a gateway; see `katydid "
+                         "members`, and expel the other node or choose another --gateway",
+                         node->name);
+}
+
 static int read_gateways(const struct command_line *line, struct session *session, struct arena *arena,
                          struct definition_webhook *webhook)
 {
     const char *typed;
     RETURN_IF_ERROR(nodes_load(session));
     const struct directory_node *node = directory_find(&session->directory, &session->trust.node);
-    if (command_line_has(line, "gateway"))
+    if (command_line_has(line, "gateway")) {
         webhook->gateways = NULL;
-    else if (!webhook->gateways && node && !session->client.is_elsewhere) // a host can claim to be any node
+    } else if (!webhook->gateways && node &&
+               !session->client.is_elsewhere) { // a host can claim to be any node
+        RETURN_IF_ERROR(check_holder(node));
         webhook->gateways = node->name;
+    }
     for (size_t i = 0; (typed = command_line_find_nth(line, "gateway", i)); i++) {
         RETURN_IF_ERROR(nodes_find(session, typed, &node));
+        RETURN_IF_ERROR(check_holder(node));
         RETURN_IF_ERROR(append_item(arena, "gateway", node->name, &webhook->gateways));
     }
     return webhook->gateways ? COMMAND_DONE : print_usage("choose a node with --gateway");
