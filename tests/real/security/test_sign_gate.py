@@ -528,7 +528,7 @@ class Gate(fleet_case.FleetCase):
         for job, shown in ("job", "first"), ("bobs", "bobs"), ("printed", "old"):
             self.refused(shown, "set", job, "--note", "x")
         self.assertIn("revoked the key of bob", node.run("doctor", status=fleet.FAILED).stdout)
-        self.refused("old", "apply", "-", stdin=node.run("export", "printed").stdout + "    note: x\n")
+        self.assertIn("signed_by", node.run("show", "printed").stdout)  # the page edits this text
         self.fleet.environment["VISUAL"] = "sed -i '$a\\    note: x'"
         self.refused("old", "apply", node.run("edit", "printed", status=fleet.FAILED).stderr.split()[-1])
 

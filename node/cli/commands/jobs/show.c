@@ -261,7 +261,7 @@ static int add_job(void *context, const struct job_view *view)
         exporting->session->client.skipped_count -= view->signed_.permission != PERMISSION_GRANTED;
         return COMMAND_DONE;
     }
-    const struct gate_origin origin = gate_origin_of_base(&exporting->session->trust, &view->signed_);
+    const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
     exported_remember(&exporting->session->trust, &view->signed_.definition, &origin.key);
     if (gate_warn(&origin))
         buffer_add_format(exporting->yaml,
