@@ -81,6 +81,11 @@ static bool has_joined_as_worker(const struct directory_node *node)
     return false;
 }
 
+bool directory_node_holds_name(const struct directory_node *node)
+{
+    return !node->is_revoked && !node->has_lost_name;
+}
+
 bool directory_node_may_admit(const struct directory_node *node)
 {
     for (const struct directory_record *record = node->records; record; record = record->next)

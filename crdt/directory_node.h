@@ -60,6 +60,8 @@ bool directory_node_keeps(const struct directory_node *node, const struct record
 // Returns true if an event or result that the node has dated `at_ms` (Unix time) may start runs. A replaced
 // node keeps that right for its past; one that was expelled otherwise, or revoked, does not.
 bool directory_node_is_trusted_at(const struct directory_node *node, int64_t at_ms);
+// Returns true if the node's name means this node: it is not expelled, and no namesake has won the name.
+bool directory_node_holds_name(const struct directory_node *node);
 // Returns true if any record makes the node a peer. A later change of role does not count, or a stolen node
 // could unseat the nodes that it admitted by becoming a worker.
 bool directory_node_may_admit(const struct directory_node *node);

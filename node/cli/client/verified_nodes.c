@@ -73,7 +73,7 @@ static void remember_holder(const struct session *session, const struct director
     struct seen_versions *seen = session->trust.seen;
     const struct hash name_key = seen_key(SEEN_HOLDER, "", node->name);
     const uint64_t count = seen_get(seen, name_key);
-    if (node->is_revoked || node->has_lost_name || (count && seen_get(seen, holder_key(node)) == count))
+    if (!directory_node_holds_name(node) || (count && seen_get(seen, holder_key(node)) == count))
         return;
     seen_raise(seen, name_key, count + 1);
     seen_raise(seen, holder_key(node), count + 1);
@@ -335,7 +335,7 @@ int nodes_allow_named_workers(struct session *session, struct definition *defini
             matches_role(&session->directory, definition->selectors[i], true))
             return COMMAND_DONE;
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        if (!node->is_worker || node->is_revoked || node->has_lost_name ||
+        if (!node->is_worker || !directory_node_holds_name(node) ||
             !definition_allows_name(definition, node->name) ||
             !label_selectors_allow(definition->selectors, definition->selector_count, node->name,
                                    &node->labels))

@@ -89,7 +89,7 @@ static int check_node(const struct session *session, const struct directory_node
     const struct definition *definition = &session->view.signed_.definition;
     const struct authority_log_operator *by = session->signer.operator_;
     const char *job = name_short_job(session->view.job);
-    if (node->is_revoked || node->has_lost_name)
+    if (!directory_node_holds_name(node))
         return print_failure(
             "--on %s: the node is no longer in the fleet; `katydid members` lists the current nodes",
             node->name);

@@ -107,8 +107,7 @@ int job_webhook_check(struct session *session, const struct definition *definiti
         return print_failure("%s: %s", definition->name, reason_text(obstacle.packed).text);
     RETURN_IF_ERROR(nodes_load(session));
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        if (node->is_revoked || node->has_lost_name ||
-            !name_is_listed(node->name, definition->webhook.gateways))
+        if (!directory_node_holds_name(node) || !name_is_listed(node->name, definition->webhook.gateways))
             continue;
         if (node->is_worker || !labels_cover(&node->labels, &scope->labels))
             return print_failure("%s cannot be the gateway of %s, because it %s; choose another with "

@@ -139,7 +139,7 @@ static int label_matches(const struct command_line *line, struct session *sessio
     if (nodes_are_partial(session))
         return print_failure("a worker does not know all nodes; use a peer from `katydid members`");
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        if (node->is_revoked || node->has_lost_name || !name_glob(pattern, node->name))
+        if (!directory_node_holds_name(node) || !name_glob(pattern, node->name))
             continue;
         RETURN_IF_ERROR(nodes_check_holder(session, node));
         struct labelling *labelling = APPEND(matches.items, matches.count, matches.capacity);
@@ -236,7 +236,7 @@ static int accept_matches(struct session *session, const char *pattern, bool is_
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         struct revoked_changes changes;
         revoked_changes_find(session, node, &changes);
-        if (node->is_revoked || node->has_lost_name || node->is_worker != is_worker || !changes.is_doubted ||
+        if (!directory_node_holds_name(node) || node->is_worker != is_worker || !changes.is_doubted ||
             !name_glob(pattern, node->name))
             continue;
         RETURN_IF_ERROR(nodes_check_holder(session, node));

@@ -190,7 +190,7 @@ static const struct directory_node *find_former(const struct restoring *restorin
 {
     for (const struct directory_node *node = NULL;
          (node = directory_next(&restoring->session.directory, node));)
-        if (!node->is_revoked && !node->has_lost_name && strcmp(node->name, restoring->name) == 0)
+        if (directory_node_holds_name(node) && strcmp(node->name, restoring->name) == 0)
             return node;
     return NULL;
 }
@@ -426,7 +426,7 @@ static json_t *list_missing(struct restoring *restoring)
         if (item->kind == ARCHIVE_MEMBER && item->bytes.size == sizeof id)
             memcpy(&id, item->bytes.data, sizeof id);
         const struct directory_node *node = directory_find(&restoring->session.directory, &id);
-        if (node && !node->is_revoked && !node->has_lost_name)
+        if (node && directory_node_holds_name(node))
             json_array_append_new(names, document_text(node->name));
     }
     return names;

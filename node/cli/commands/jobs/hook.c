@@ -231,7 +231,7 @@ static int retire_gateways(const struct definition_webhook *before, struct arena
 // A webhook names its gateways, so another node would get the token and the requests.
 static int check_holder(const struct directory_node *node)
 {
-    if (!node->has_lost_name && !node->is_revoked)
+    if (directory_node_holds_name(node))
         return COMMAND_DONE;
     return print_failure("that node no longer holds the name %s, so it cannot be a gateway; see `katydid "
                          "members`, and expel the other node or choose another --gateway",
@@ -366,8 +366,7 @@ static int read_options(const struct command_line *line, struct arena *arena,
 static bool is_gateway(const struct session *session, const struct node_id *id, const char *name)
 {
     const struct directory_node *node = directory_find(&session->directory, id);
-    return node && strcmp(node->name, name) == 0 && !node->is_revoked && !node->is_worker &&
-           !node->has_lost_name;
+    return node && strcmp(node->name, name) == 0 && directory_node_holds_name(node) && !node->is_worker;
 }
 
 // Returns the URL of one gateway, with its name as the host if its address is unknown.

@@ -215,7 +215,7 @@ int64_t webhooks_find_problem(const struct trigger_sources *sources, const char 
 static bool is_peer(const struct trigger_sources *sources, const char *name)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&sources->self->directory, node));)
-        if (strcmp(node->name, name) == 0 && !node->is_revoked && !node->is_worker && !node->has_lost_name &&
+        if (strcmp(node->name, name) == 0 && directory_node_holds_name(node) && !node->is_worker &&
             fleet_state_of(sources->fleet, &node->id) != FLEET_LEFT)
             return true;
     return false;

@@ -43,7 +43,7 @@ static bool is_reachable(enum fleet_state state)
 // listed.
 static bool is_listed(const struct api *api, const struct directory_node *node)
 {
-    return !node->is_revoked && !node->has_lost_name && !fleet_is_obsolete(api->fleet, node) &&
+    return directory_node_holds_name(node) && !fleet_is_obsolete(api->fleet, node) &&
            fleet_state_of(api->fleet, &node->id) != FLEET_LEFT;
 }
 
