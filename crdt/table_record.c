@@ -338,8 +338,8 @@ struct envelope table_record_envelope(const struct table_record *record)
 
 struct node_id table_record_signer(const struct table_record *record)
 {
-    struct node_id
-        signer; // without parsing, because a job's limits scan thousands of records for each new one
+    // Without parsing, because a job's limits scan thousands of records for each new one
+    struct node_id signer;
     memcpy(signer.b, record->envelope + ENVELOPE_SIGNER_OFFSET, sizeof signer.b);
     return signer;
 }

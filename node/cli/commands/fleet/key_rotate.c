@@ -173,7 +173,7 @@ struct rotation {
     char *pending_path; // holds the successor until the fleet has accepted it
     const struct authority_log_entry *accepted;
     uint64_t review_number; // the first entry that the user has to review
-    bool has_fork;          // before the checkpoint
+    bool has_other_branch;  // before the checkpoint: the log has a fork, or `accepted` is void
     bool drops_root;        // the root key in force is revoked without a successor
     bool lacks_own;         // the agent does not show an entry that the user has signed
     // Owned: the ids of the operators whose rights were changed by an entry of others that becomes void.
@@ -286,7 +286,7 @@ static int select_accepted(const struct command_line *line, struct rotation *rot
             "key log`, and name it with --head ENTRY");
     else
         rotation->accepted = log->chain[log->chain_count - 1];
-    rotation->has_fork = log->has_fork || rotation->accepted->is_void;
+    rotation->has_other_branch = log->has_fork || rotation->accepted->is_void;
     rotation->signer.number = rotation->accepted->number;
     rotation->signer.previous = rotation->accepted->id.hash;
     rotation->review_number =
@@ -441,7 +441,7 @@ static int pass_accepted(const struct command_line *line, struct rotation *rotat
 {
     const struct authority_log_entry *head = rotation->accepted;
     struct gate_origin origin = {.author = "a root key", .id = head->id, .is_outdated = rotation->lacks_own};
-    if (!command_line_has(line, "head") || rotation->has_fork)
+    if (!command_line_has(line, "head") || rotation->has_other_branch)
         for (const struct authority_log_entry *at = head; at && at->number >= rotation->review_number;
              at = at->previous)
             origin.is_unproven |= !is_own(&rotation->session.trust, at);
@@ -452,7 +452,7 @@ static int pass_accepted(const struct command_line *line, struct rotation *rotat
     json_auto_t *rows = list_entries(&rotation->session, MIN_OF(rotation->review_number, head->number));
     json_array_remove(rows, json_array_size(rows) - 1); // the new checkpoint
     print_entries(rows, stderr);
-    if (rotation->has_fork)
+    if (rotation->has_other_branch)
         print_notice("the log has a fork; `katydid key log` says which of its entries are yours");
     return gate_pass(&(struct signer){.line = line}, &origin,
                      bytes_of_text("The valid entries above stay, as do those before them; later ones and "
