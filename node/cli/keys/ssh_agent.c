@@ -9,6 +9,7 @@
 #include <sys/time.h>
 #include <sys/un.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
@@ -52,7 +53,7 @@ int ssh_agent_read_key(const char *path, struct public_key *ret_key)
     CLEANUP(buffer_deinit) struct buffer file = {0};
     struct key_blob blob;
     size_t size = 0;
-    const int error = file_load(path, MESSAGE_SIZE_MAX, &file);
+    const int error = safe_path_load(path, MESSAGE_SIZE_MAX, &file);
     if (error)
         return print_failure("the ssh key %s cannot be read: %s", path, strerror(-error));
     buffer_add_u8(&file, 0);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
@@ -155,7 +156,9 @@ int destination_resolve(struct destination *destination)
     if (!destination->is_in_file)
         return COMMAND_DONE;
     const char *path = destination->is_secret ? getenv(DESTINATION_SECRET_VARIABLE) : destination->target;
-    int outcome = path ? file_load(path, DESTINATION_SIZE, &text) : -ENOENT;
+    int outcome = !path                    ? -ENOENT
+                  : destination->is_secret ? file_load(path, DESTINATION_SIZE, &text) // the runner's path
+                                           : safe_path_load(path, DESTINATION_SIZE, &text);
     buffer_add_u8(&text, 0);
     text.data[strcspn((char *)text.data, "\r\n")] = 0;
     const char *error = outcome ? strerror(-outcome) : parse_stored((char *)text.data, destination);

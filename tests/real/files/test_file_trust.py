@@ -160,6 +160,12 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("came with sent files", self.sh("katydid cp $U f a:$PWD/sent/r.py", 1))
 
     @needs.root
+    def test_no_key_or_destination_is_read_behind_a_link_of_another_user(self):
+        self.sh("mkdir -m 1777 u; echo http://127.0.0.1:9/ >private; ln -s ../private u/link; chown -h nobody u/link")
+        for command in "katydid key request x --ssh-key u/link", "echo file:$PWD/u/link | KATYDID_JOB=notify/n katydid notify send":
+            self.assertIn("another user", self.sh(f"! {command} 2>&1"))
+
+    @needs.root
     def test_another_user_plants_no_ignore_rules(self):
         self.sh("mkdir -p p/.git p/drop/sub; chmod 1777 p/drop; echo .env >p/.gitignore; touch p/drop/sub/f p/drop/sub/.env")
         send = "katydid exec $U -n --attach %s -- sh -c 'find $KATYDID_FILES/' >list; grep sub/f list; test -z \"$(grep -F .env list)\""
