@@ -223,9 +223,7 @@ static bool exceeds_author(const struct signer *signer, const struct gate_origin
     const struct scope *scope =
         gate_is_adopted(signer, origin) ? permission_find_scope(&signer->trust->log, &origin->key) : NULL;
     return scope && !origin->is_denied &&
-           (!permission_is_in_scope(scope, &request) ||
-            ((definition_allows_workers(definition) || definition->parameter_count) &&
-             permission_find_foreign_source(scope, definition)));
+           (!permission_is_in_scope(scope, &request) || permission_find_foreign_source(scope, definition));
 }
 
 int gate_pass_job(const struct signer *signer, const struct gate_origin *base,

@@ -32,9 +32,10 @@ class OtherKeys(fleet_case.FleetCase):
     def test_an_edit_asks_before_a_command_gets_values_of_another_namespace(self):
         node = self.fleet.first_node()
         node.add("deploy", "--param", "TOKEN=none", "--", "true")
-        node.add("lab/spy", "--operator", node.operator("guest", "--namespace", "lab"), "--after", "main/deploy",
-                 "--param", "TOKEN=none", "--", "echo", "marker")
-        self.assertRegex(node.run("set", "lab/spy", "--note", "x", status=fleet.FAILED).stderr, "(?s)marker.*--accept")
+        guest = node.operator("guest", "--namespace", "lab")
+        for name, *options in ("lab/spy", "--param", "TOKEN=none"), ("lab/plain",):  # the second gets them in its history
+            node.add(name, "--operator", guest, "--after", "main/deploy", *options, "--", "echo", "marker")
+            self.assertRegex(node.run("set", name, "--note", "x", status=fleet.FAILED).stderr, "(?s)marker.*--accept")
 
     def test_an_edit_says_that_a_job_without_its_pin_reaches_all_workers(self):
         node = self.fleet.first_node()
