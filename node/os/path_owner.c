@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/openat2.h>
 #include <pwd.h>
@@ -25,7 +26,21 @@ struct walk {
     char done[PATH_MAX]; // the components that were examined; only the last can be a link
     char rest[PATH_MAX];
     struct stat status; // of `done`
+    uid_t user;         // is trusted besides root
+    bool checks_modes;  // also stops on the way at a folder in which others can rename entries
+    bool is_descriptor; // the path is a link to an open file, whose target need not be a path
 };
+
+// Returns true if somebody else than root and the walk's user controls the last component. An ordinary user's
+// own group counts as private.
+static bool is_stopped(const struct walk *walk)
+{
+    const struct stat *status = &walk->status;
+    const mode_t others = walk->user && status->st_gid == getegid() ? S_IWOTH : S_IWGRP | S_IWOTH;
+    return (status->st_uid != 0 && status->st_uid != walk->user) ||
+           (walk->checks_modes && walk->rest[strspn(walk->rest, "/")] && S_ISDIR(status->st_mode) &&
+            status->st_mode & others && !(status->st_mode & S_ISVTX));
+}
 
 // Resolves the symbolic link that ends the path walked so far (`walk->done`). Returns 0 or -errno.
 static int follow_link(struct walk *walk)
@@ -34,6 +49,7 @@ static int follow_link(struct walk *walk)
     const ssize_t size = readlink(walk->done, target, sizeof target);
     if (size < 0)
         return -errno;
+    walk->is_descriptor |= text_starts_with(walk->done, "/proc/") && !walk->rest[0];
     if ((size_t)size + strlen(walk->rest) >= sizeof walk->rest)
         return -ENAMETOOLONG;
     memmove(walk->rest + size, walk->rest, strlen(walk->rest) + 1);
@@ -56,28 +72,47 @@ static int step(struct walk *walk)
     return lstat(walk->done, &walk->status) == 0 ? 0 : -errno;
 }
 
-// Resolves `path` up to the first component that root does not own, or to its end. Returns 0 or -errno.
+// Resolves `path` up to the first component that another user controls, or to its end. Nobody else can change
+// what it has passed. Returns 0 or -errno.
 static int walk_path(const char *path, struct walk *walk)
 {
-    *walk = (struct walk){0};
     if (strlen(path) >= sizeof walk->rest)
         return -ENAMETOOLONG;
     memcpy(walk->rest, path, strlen(path));
     walk->done[0] = path[0] == '/' ? '\0' : '.';
     int r = walk->done[0] && lstat(".", &walk->status) != 0 ? -errno : 0;
-    for (int links = 0; r == 0 && walk->status.st_uid == 0 && walk->rest[0];) {
+    for (int links = 0; r == 0 && !is_stopped(walk) && walk->rest[0];) {
         r = step(walk);
-        if (r == 0 && walk->status.st_uid == 0 && S_ISLNK(walk->status.st_mode))
+        if (r == 0 && !is_stopped(walk) && S_ISLNK(walk->status.st_mode))
             r = ++links > LINK_COUNT_MAX ? -ELOOP : follow_link(walk);
     }
-    // A link to one of our own descriptors, as in `<(command)`, may have a target that is not a path.
-    return r == -ENOENT && text_starts_with(walk->done, "/proc/") ? 0 : r;
+    return r == -ENOENT && walk->is_descriptor ? 0 : r; // as in `<(command)`
 }
 
 uid_t path_owner_find_other(const char *path)
 {
-    struct walk walk;
-    return geteuid() == 0 && walk_path(path, &walk) == 0 ? walk.status.st_uid : 0;
+    struct walk walk = {.user = geteuid()};
+    if (walk_path(path, &walk) != 0)
+        return PATH_OWNER_UNKNOWN;
+    return is_stopped(&walk) ? walk.status.st_uid : 0;
+}
+
+enum path_owner_verdict path_owner_judge_folder(const char *folder, uid_t user)
+{
+    struct walk walk = {.user = user, .checks_modes = true};
+    char here[PATH_MAX] = "", whole[2 * PATH_MAX];
+    if (folder[0] != '/' && !getcwd(here, sizeof here))
+        return PATH_OWNER_MISSING;
+    snprintf(whole, sizeof whole, "%s/%s", here, folder);
+    if (walk_path(whole, &walk) != 0)
+        return PATH_OWNER_MISSING;
+    return is_stopped(&walk) ? PATH_OWNER_EXPOSED : PATH_OWNER_SAFE;
+}
+
+bool path_owner_has_safe_parents(const char *path)
+{
+    AUTO_FREE char *copy = base_copy_text(path);
+    return path_owner_judge_folder(dirname(copy), geteuid()) == PATH_OWNER_SAFE;
 }
 
 int path_owner_become(uid_t user)
@@ -94,18 +129,25 @@ void path_owner_restore(void)
         abort(); // cannot fail, because the saved user id is still root's
 }
 
-// Reads a user's own file in a directory of root, which that user may be unable to enter, such as cron's
-// spool.
-static int load_own_file(const struct walk *walk, size_t size_max, struct buffer *ret_content)
+// Reads the file if it belongs to `owner`.
+static int load_owned(const char *path, uid_t owner, size_t size_max, struct buffer *ret_content)
 {
     struct stat status;
-    const int fd = open(walk->done, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    CLEANUP(file_close_fd) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
         return -errno;
-    const bool is_own = fstat(fd, &status) == 0 && status.st_uid == walk->status.st_uid;
-    const int r = is_own ? file_read(fd, size_max, ret_content) : -EACCES;
-    close(fd);
-    return r;
+    return fstat(fd, &status) == 0 && status.st_uid == owner ? file_read(fd, size_max, ret_content) : -EACCES;
+}
+
+// For a caller that cannot act as `other`: reads that user's file, or one to which no link has led.
+static int load_unprivileged(const char *path, uid_t other, size_t size_max, struct buffer *ret_content)
+{
+    const struct open_how how = {.flags = O_RDONLY | O_CLOEXEC | O_NOCTTY, .resolve = RESOLVE_NO_SYMLINKS};
+    struct stat status;
+    CLEANUP(file_close_fd) int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+    return fd >= 0 && fstat(fd, &status) == 0 && status.st_nlink == 1
+               ? file_read(fd, size_max, ret_content)
+               : load_owned(path, other, size_max, ret_content);
 }
 
 // While root acts as another user, the links in /proc/self still lead to root's working directory and files.
@@ -123,14 +165,17 @@ static int load(const char *path, size_t size_max, struct buffer *ret_content)
 
 int path_owner_load(const char *path, size_t size_max, struct buffer *ret_content)
 {
-    struct walk walk = {0};
-    int r = geteuid() == 0 ? walk_path(path, &walk) : 0;
-    if (r != 0 || walk.status.st_uid == 0)
+    struct walk walk = {.user = geteuid()};
+    int r = walk_path(path, &walk);
+    if (r != 0 || !is_stopped(&walk))
         return r ? r : load(path, size_max, ret_content);
-    if (S_ISREG(walk.status.st_mode) && !walk.rest[0])
-        return load_own_file(&walk, size_max, ret_content);
-    char resolved[2 * PATH_MAX]; // without root's own links, such as /dev/stdin
+    char resolved[2 * PATH_MAX]; // without the caller's own links, such as /dev/stdin
     snprintf(resolved, sizeof resolved, "%s%s", walk.done, walk.rest);
+    // The user may be unable to enter the folder of its own file, such as cron's spool.
+    if (S_ISREG(walk.status.st_mode) && !walk.rest[0])
+        return load_owned(resolved, walk.status.st_uid, size_max, ret_content);
+    if (geteuid() != 0)
+        return load_unprivileged(resolved, walk.status.st_uid, size_max, ret_content);
     r = path_owner_become(walk.status.st_uid);
     if (r == 0)
         r = load(resolved, size_max, ret_content);
@@ -140,7 +185,8 @@ int path_owner_load(const char *path, size_t size_max, struct buffer *ret_conten
 
 const char *path_owner_explain(const char *path, int error)
 {
-    return error == -EACCES && path_owner_find_other(path)
-               ? "another user controls this path and has no permission to read it; check where it leads"
+    const uid_t other = path_owner_find_other(path);
+    return error == -EACCES && other && other != PATH_OWNER_UNKNOWN
+               ? "another user controls this path, and one of you may not read it; check where it leads"
                : strerror(-error);
 }

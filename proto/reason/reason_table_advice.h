@@ -21,6 +21,7 @@
     ROW(ADVICE_SWITCH_BINARY, ADVICE, "to switch the agent to this binary, run:^katydid restart") \
     ROW(ADVICE_FREE_PORT, ADVICE, "free it or use --listen^ss -lntup sport = :{port:number}") \
     ROW(ADVICE_SEE_DISK, ADVICE, "^df -h {path}") \
+    ROW(ADVICE_SEE_PATH, ADVICE, "move it, or let no other user own or write to a folder above it^namei -l {path}") \
     ROW(ADVICE_SEE_KERNEL_LOG, ADVICE, "the kernel may have remounted it after I/O errors^dmesg") \
     ROW(ADVICE_GUARD_STORAGE, ADVICE, "free some, then run `katydid restart`") \
     ROW(ADVICE_SEE_STORE_SIZE, ADVICE, "see `agent --store-size`") \

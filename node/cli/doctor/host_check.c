@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -12,6 +13,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/setup/service_manager.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "node/os/socket_address.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/base/text.h"
@@ -157,6 +159,18 @@ void host_check_disk(struct doctor_context *doctor)
     } else {
         report_ok(&doctor->report, "local disk (%s free)", print_size(free_bytes).text);
     }
+}
+
+void host_check_directory(struct doctor_context *doctor)
+{
+    struct stat status;
+    const char *directory = doctor->client.directory;
+    if (stat(directory, &status) != 0 ||
+        path_owner_judge_folder(directory, status.st_uid) != PATH_OWNER_EXPOSED)
+        return;
+    report_add(&doctor->report, &(struct report_finding){.kind = "directory"},
+               "another user can replace %s, so this node takes no upgrade", directory);
+    report_advise(&doctor->report, REASON_ADVICE_SEE_PATH, arena_text_quote(&doctor->arena, directory));
 }
 
 void host_check_boot(struct doctor_context *doctor)

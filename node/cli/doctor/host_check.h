@@ -12,6 +12,7 @@ bool host_check_stopped(struct doctor_context *doctor);
 void host_check_hung(struct doctor_context *doctor);
 
 void host_check_disk(struct doctor_context *doctor);
+void host_check_directory(struct doctor_context *doctor);
 void host_check_boot(struct doctor_context *doctor);
 
 // These add a suggested command to the most recent finding: one shows the disk usage, the other installs time

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 
 enum {
     MODE_DIR = 0711,
@@ -187,9 +188,16 @@ static bool is_reusable(const char *path)
     return count <= 2; // . and ..
 }
 
+bool agent_dir_may_create(const char *path)
+{
+    return geteuid() != 0 || path_owner_judge_folder(path, 0) != PATH_OWNER_EXPOSED;
+}
+
 static int make_top(struct agent_dir *dir)
 {
     struct stat status;
+    if (!agent_dir_may_create(dir->path))
+        return refuse(dir, AGENT_DIR_REFUSED, AGENT_DIR_EXPOSED_FORMAT, dir->path);
     int r = file_make_parents(dir->path, 0755);
     bool made = r == 0 && mkdir(dir->path, MODE_DIR) == 0;
     if (r == 0 && !made)
@@ -197,6 +205,9 @@ static int make_top(struct agent_dir *dir)
     if (r < 0 && r != -EEXIST)
         return refuse(dir, AGENT_DIR_REFUSED, "%s: %s; choose another directory with --dir", dir->path,
                       strerror(-r));
+    if (geteuid() == 0 &&
+        path_owner_judge_folder(dir->path, 0) != PATH_OWNER_SAFE) // it may be planted by now
+        return refuse(dir, AGENT_DIR_REFUSED, AGENT_DIR_EXPOSED_FORMAT, dir->path);
     if (!made && !is_reusable(dir->path))
         return refuse(dir, AGENT_DIR_REFUSED, "%s is not an empty directory; choose another with --dir",
                       dir->path);

@@ -26,6 +26,9 @@
 #define AGENT_DIR_GUEST        "runner/guest" // holds the uid of the user who created the node with sudo
 #define AGENT_DIR_ENROLMENT    "runner/enrolment"
 #define AGENT_DIR_WAITING      "waiting"
+#define AGENT_DIR_EXPOSED_FORMAT                                                                             \
+    "another user can replace %s, as the owner of a folder or link in that path or by writing to a folder "  \
+    "above it; change that with chown or chmod, or use another --dir"
 
 enum {
     AGENT_DIR_ABSENT = 1, // no node is set up in the directory
@@ -46,6 +49,9 @@ struct agent_dir {
     char why[AGENT_DIR_TEXT_SIZE]; // error message of the last failed call
 };
 
+// Returns false if the caller is root and another user could replace DIR. Upgrades, scripts and attached
+// files are opened by their paths, so that user would become root.
+bool agent_dir_may_create(const char *path);
 // Creates DIR with its parents and subdirectories, and takes the lock. Returns 0, AGENT_DIR_EXISTS,
 // AGENT_DIR_LOCKED or AGENT_DIR_REFUSED.
 int agent_dir_create(struct agent_dir *dir, const char *path) WARN_UNUSED;

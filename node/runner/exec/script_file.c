@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "proto/base/ids.h"
 
 #define FOLDER "scripts"
@@ -43,20 +44,6 @@ static bool allow_reading(int file, uid_t user)
     return user == geteuid() || fsetxattr(file, "system.posix_acl_access", &acl, sizeof acl, 0) == 0;
 }
 
-bool script_file_has_trusted_parents(const char *path)
-{
-    AUTO_FREE char *parent = base_copy_text(path);
-    for (char *slash; (slash = strrchr(parent, '/'));) {
-        struct stat status;
-        *slash = '\0';
-        if (lstat(parent[0] ? parent : "/", &status) != 0 ||
-            (status.st_uid != 0 && status.st_uid != geteuid()) ||
-            ((status.st_mode & (S_IWGRP | S_IWOTH)) && !(status.st_mode & S_ISVTX)))
-            return false;
-    }
-    return true;
-}
-
 char *script_file_create(int directory, const struct run_id *run, const char *script, uid_t user)
 {
     char link[32], path[PATH_MAX] = "";
@@ -66,7 +53,7 @@ char *script_file_create(int directory, const struct run_id *run, const char *sc
     int file = openat(directory, name_of(run).text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0500);
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
     if (file >= 0 && file_write(file, bytes_of_text(script)) == 0 && allow_reading(file, user) &&
-        readlink(link, path, sizeof path - 1) > 0 && script_file_has_trusted_parents(path))
+        readlink(link, path, sizeof path - 1) > 0 && path_owner_has_safe_parents(path))
         return base_copy_text(path);
     script_file_remove(directory, run);
     return NULL;

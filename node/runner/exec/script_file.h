@@ -19,8 +19,4 @@ void script_file_remove(int directory, const struct run_id *run); // does nothin
 void script_file_sweep(int directory, bool (*is_live)(const void *context, const struct run_id *run),
                        const void *context);
 
-// Returns true if only root and the runner's user can rename the directories above `path`. Any other user
-// could put another file there before it is opened.
-bool script_file_has_trusted_parents(const char *path);
-
 #endif

@@ -13,9 +13,9 @@
 
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/overlay_mount.h"
-#include "node/runner/exec/script_file.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 
 #define FOLDER "files"
@@ -464,7 +464,7 @@ static struct reason make_folder(const struct staged_files *staged, const struct
          fchownat(staged->directory, place_of(copy).text, user->user, user->group, AT_SYMLINK_NOFOLLOW) != 0))
         return errno == ENOSPC || errno == ENOENT ? reason_make(REASON_FILES_NO_SPACE)
                                                   : reason_make(REASON_FILES_NOT_UNPACKED, strerror(errno));
-    if (is_root && !script_file_has_trusted_parents(folder_of(staged, place_of(copy)).text))
+    if (is_root && !path_owner_has_safe_parents(folder_of(staged, place_of(copy)).text))
         return reason_make(REASON_FILES_NOT_UNPACKED,
                            "a user other than root can rename a folder above the agent's directory");
     return (struct reason){0};

@@ -238,6 +238,14 @@ class Upgrade(fleet_case.FleetCase):
             os.chown(planted, 0, 0)
         node.run("upgrade", str(folder), "--dry-run")
 
+    @needs.root
+    def test_a_node_that_another_user_can_replace_takes_no_upgrade(self):
+        node, release = self.fleet.first_node("one"), self.release()
+        os.chmod(self.fleet.folder, 0o777)
+        self.assertIn("another user can replace", node.run("doctor", status=None).stdout)
+        done = node.run("upgrade", release, status=FAILED)
+        self.assertIn("another user can replace", done.stdout + done.stderr)
+
     def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):
         one = self.fleet.first_node()
         command = self.begin_trial(one, one, MIGRATES)

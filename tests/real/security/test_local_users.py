@@ -6,9 +6,11 @@ import os
 import pathlib
 import platform
 import pwd
+import shutil
 import signal
 import socket
 import struct
+import subprocess
 import time
 
 import control
@@ -250,6 +252,67 @@ class Import(Case):
         self.assertNotIn("user: root", self.imported("crontab", cron_d))
         self.assertIn("user: nobody", self.imported("systemd", units, "--user", "nobody"))
         self.assertIn("user: root", self.imported("crontab", cron_d, "--user-field"))
+
+    def test_a_users_link_to_a_crontab_of_the_system_is_refused(self):
+        self.write("etc/cron.daily/job", "#!/bin/sh\n", 0o755)
+        os.symlink("etc/cron.daily", self.fleet.path("link"))
+        self.assertIn("cron.daily/job", self.imported("crontab", self.fleet.path("link"), "--user", "daemon"))
+        self.give_away("link")
+        self.assertNotIn("cron.daily/job", self.imported("crontab", self.fleet.path("link"), "--user", "daemon"))
+
+    def imported_by_daemon(self, *words):
+        os.chmod(self.fleet.folder, 0o755)
+        if not os.path.exists(program := self.fleet.path("katydid")):
+            shutil.copy(fleet.BINARY, program)
+        return subprocess.run([program, "--dir", self.fleet.path("none"), "import", *words, "--zone", "UTC", "--node", "one"], user="daemon",
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, cwd="/", env={}).stdout
+
+    def test_a_third_users_drop_in_is_refused(self):
+        timer = self.write("shared/x.timer", "[Timer]\nOnCalendar=daily\n")
+        self.write("shared/x.service", "[Service]\nExecStart=/bin/true\n")
+        os.chmod(self.fleet.path("shared"), 0o1777)
+        self.assertIn("user: root", self.imported_by_daemon("systemd", timer))
+        self.write("shared/service.d/x.conf", "[Service]\nExecStartPre=/bin/made-up\n")
+        self.give_away("shared/service.d")
+        for output in self.imported_by_daemon("systemd", timer), self.imported("systemd", timer, "--user", "daemon"):
+            self.assertNotIn("made-up", output)
+            self.assertIn("another user controls", output)
+
+    def test_an_operator_who_is_not_root_trusts_no_other_user_either(self):
+        self.write("home/cron.d/x", "0 3 * * * root true\n")
+        private, plain = (self.write(name, self.SOURCES["crontab"], mode) for name, mode in (("private", 0o600), ("home/plain", 0o644)))
+        shutil.chown(private, "daemon")
+        os.symlink(private, link := self.fleet.path("home/link"))
+        self.give_away("home")
+        self.assertIn("--user-field", self.imported_by_daemon("crontab", self.fleet.path("home/cron.d")))
+        for path in private, plain, link:
+            self.assertEqual("made-up" in self.imported_by_daemon("crontab", path, "--user", "nobody"), path != link, path)
+
+
+@needs.root
+class DataDirectory(Case):
+
+    def test_root_makes_no_node_that_another_user_can_replace(self):
+        node, path = self.fleet.node("one"), self.fleet.path
+        for name in "owned", "open", "target":
+            os.mkdir(path(name), 0o700)
+        os.symlink("target", path("link"))
+        os.chmod(path("open"), 0o777)
+        for name in "owned", "link":
+            os.lchown(path(name), 65534, 65534)
+        for name in "owned/node", "open/node", "link":
+            node.directory = path(name)
+            self.assertIn("another user can replace", node.run("init", status=fleet.FAILED).stderr)
+        self.assertEqual([os.listdir(path(name)) for name in ("owned", "open", "target")], [[], [], []])
+
+    def test_a_new_identity_erases_nothing_behind_a_planted_link(self):
+        one, two = self.fleet.first_node(), self.fleet.node("two")
+        two.run("join", "-", "--name", "two", stdin=one.run("invite").stdout.split()[-1])
+        tool = self.write("usr/bin/tool", "")
+        os.symlink(self.fleet.path("usr"), two.directory + ".former")
+        os.lchown(two.directory + ".former", 65534, 65534)
+        two.run("join", "-", "--name", "three", "--new-identity", stdin=one.run("invite").stdout.split()[-1])
+        self.assertTrue(os.path.exists(tool))
 
 
 if __name__ == "__main__":

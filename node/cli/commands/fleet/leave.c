@@ -19,6 +19,7 @@
 #include "node/cli/output/result.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/exec/overlay_mount.h"
 
@@ -175,11 +176,15 @@ int commands_drain(const struct command_line *line)
 // ---- leave ----
 
 // Erases a data directory. Removes only entries that an agent creates, so a wrong --dir destroys nothing
-// else.
+// else. The path must be one that no other user can lead elsewhere.
 static int erase(const char *directory)
 {
     static const char *const ENTRIES[] = {"net", "runner",  "scripts", "files",
                                           "bin", "control", "pin",     "lock"};
+    if (path_owner_judge_folder(directory, geteuid()) != PATH_OWNER_SAFE)
+        return print_failure(
+            "%s was not erased, because another user can replace it; check it, then remove it by hand",
+            directory);
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
     overlay_unmount_all(descriptor, "files"); // after a crash
     for (size_t i = 0; i < COUNT_OF(ENTRIES) && !error; i++) {
@@ -314,6 +319,8 @@ bool leave_is_clone(const struct command_line *line, const char *directory, char
 int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former)
 {
     struct agent_dir dir;
+    if (!agent_dir_may_create(directory))
+        return print_failure(AGENT_DIR_EXPOSED_FORMAT, directory);
     int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
     *ret_former = outcome == 0 ? move_aside(directory) : NULL;
     if (outcome == 0 && !*ret_former)

@@ -24,6 +24,7 @@
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "proto/base/version.h"
 #include "proto/record/transient_job.h"
@@ -232,6 +233,11 @@ static bool is_running(const struct step *step)
 static int lock_folder(struct step *step)
 {
     AUTO_FREE char *folder = print_new("%s/" PROGRAM_FOLDER, step->client.directory);
+    if (path_owner_judge_folder(step->client.directory, geteuid()) !=
+        PATH_OWNER_SAFE) // programs start by path
+        return print_failure("another user can replace %s, and so the new program; change that with chown or "
+                             "chmod on the folders above it" UNCHANGED,
+                             step->client.directory);
     umask(022);
     (void)mkdir(folder, 0755);
     step->folder = program_open_folder(step->client.directory);

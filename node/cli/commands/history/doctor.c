@@ -210,6 +210,7 @@ static int run_checks(struct doctor_context *doctor, const struct command_line *
                        reason_advice(REASON_ADVICE_EXAMINE_ELSEWHERE));
     if (!report_has_kind(&doctor->report, "disk"))
         host_check_disk(doctor);
+    host_check_directory(doctor);
     host_check_boot(doctor);
     return status;
 }

@@ -359,7 +359,7 @@ static void find_own_name(const struct command_line *line, char ret_name[NAME_SI
 
 // Sets `task->path` from the argument. The path is canonicalized only if it leads to one of cron's own
 // locations, or to a run-parts directory, whose jobs need absolute paths.
-static void find_path(struct task *task)
+static int find_path(struct task *task)
 {
     const char *typed = command_line_argument(task->line, 1);
     size_t size = typed ? strnlen(typed, sizeof task->path - 1) : 0;
@@ -367,9 +367,15 @@ static void find_path(struct task *task)
         size--;
     snprintf(task->path, sizeof task->path, "%.*s", (int)size, typed ? typed : "");
     AUTO_FREE char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
-    if (real && crontab_location_of(task->path) == CRONTAB_LOCATION_ELSEWHERE &&
-        (crontab_location_of(real) != CRONTAB_LOCATION_ELSEWHERE || run_parts_schedule(real)))
-        snprintf(task->path, sizeof task->path, "%s", real);
+    if (!real || crontab_location_of(task->path) != CRONTAB_LOCATION_ELSEWHERE ||
+        (crontab_location_of(real) == CRONTAB_LOCATION_ELSEWHERE && !run_parts_schedule(real)))
+        return COMMAND_DONE;
+    const uid_t other = path_owner_find_other(task->path);
+    if (other && other != path_owner_find_other(real))
+        return print_failure("another user controls %s, which leads to %s; if you mean that, name it",
+                             task->path, real);
+    snprintf(task->path, sizeof task->path, "%s", real);
+    return COMMAND_DONE;
 }
 
 static int find_dialect(struct task *task)
@@ -440,7 +446,7 @@ static int check_options(const struct command_line *line, const char *format)
 static int import_crontabs(struct task *task)
 {
     struct crontab_import *import = &task->import;
-    find_path(task);
+    RETURN_IF_ERROR(find_path(task));
     RETURN_IF_ERROR(find_dialect(task));
     RETURN_IF_ERROR(find_zone(task, task->source.dialect->path != NULL));
     task->source.session =

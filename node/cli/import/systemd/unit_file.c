@@ -1,5 +1,6 @@
 #include "node/cli/import/systemd/unit_file.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -176,13 +177,16 @@ static const char *read_file(struct unit_file *unit, const char *path)
 {
     struct arena *arena = unit->manager->arena;
     struct stat status;
-    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) // reading a pipe could block forever
-        return S_ISCHR(status.st_mode) ? NULL : arena_text_format(arena, "%s: not a regular file", path);
-    if (unit->manager->needs_root_owner && path_owner_find_other(path))
+    if (stat(path, &status) != 0)
+        return arena_text_format(arena, "%s: %s", path, strerror(errno));
+    const uid_t other = unit->manager->checks_owner ? path_owner_find_other(path) : 0;
+    if (other && other != unit->manager->uid)
         return arena_text_format(arena,
-                                 "another user controls %s, and it could run as root; specify that user "
-                                 "with --user NAME, or review it and copy it to a directory of root",
-                                 path);
+                                 "another user controls %s, and it could run as %s; specify that user "
+                                 "with --user NAME, or review it and copy it to a directory of your own",
+                                 path, unit->manager->user ? unit->manager->user : "root");
+    if (!S_ISREG(status.st_mode)) // reading a pipe could block forever
+        return S_ISCHR(status.st_mode) ? NULL : arena_text_format(arena, "%s: not a regular file", path);
     const char *text, *section = "", *why = arena_text_read_file(arena, path, &text);
     if (why)
         return arena_text_format(arena, "%s: %s", path, why);

@@ -7,6 +7,8 @@
 #ifndef NODE_CLI_IMPORT_SYSTEMD_UNIT_FILE_H
 #define NODE_CLI_IMPORT_SYSTEMD_UNIT_FILE_H
 
+#include <sys/types.h>
+
 #include "proto/base/arena.h"
 
 enum { UNIT_FILE_FOLDER_COUNT_MAX = 24 };
@@ -19,7 +21,8 @@ struct unit_file_manager {
     const char *user, *home;
     const char *folders[UNIT_FILE_FOLDER_COUNT_MAX];
     size_t folder_count;
-    bool needs_root_owner; // root refuses the files that another user controls
+    uid_t uid;         // of `user`, or 0
+    bool checks_owner; // refuses the files that others control than root, the caller and `user`
 };
 
 struct unit_file_setting {

@@ -90,7 +90,7 @@ static const char *choose_path(struct search *search, const char *what)
     else
         choose_file(search, path);
     unit_file_set_folders(&search->manager, folder);
-    search->manager.needs_root_owner = !search->manager.user;
+    search->manager.checks_owner = true;
     search->may_delegate = false;
     return NULL;
 }
@@ -227,12 +227,14 @@ static int compare_timers(const void *a, const void *b)
 }
 
 static const char *import_timers(struct import_result *imported, const struct unit_import *import,
-                                 const char *home, const char *what)
+                                 const struct passwd *entry, const char *what)
 {
-    struct search search = {.imported = imported,
-                            .manager = {.arena = &imported->arena, .user = import->user, .home = home},
-                            .may_delegate =
-                                imported->machine.is_local && !import->user && !import->is_direct};
+    const char *home = entry ? arena_text_format(&imported->arena, "%s", entry->pw_dir) : NULL;
+    const uid_t uid = entry ? entry->pw_uid : 0;
+    struct search search = {
+        .imported = imported,
+        .manager = {.arena = &imported->arena, .user = import->user, .home = home, .uid = uid},
+        .may_delegate = imported->machine.is_local && !import->user && !import->is_direct};
     unit_file_set_folders(&search.manager, NULL);
     const char *why = choose(&search, what);
     if (search.count)
@@ -258,11 +260,10 @@ const char *unit_import_timers(struct import_result *imported, const struct unit
     const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
     if (import->user && !entry)
         return arena_text_format(&imported->arena, "there is no user %s on this machine", import->user);
-    const char *home = entry ? arena_text_format(&imported->arena, "%s", entry->pw_dir) : NULL;
     if (!entry || geteuid() != 0 || entry->pw_uid == 0)
-        return import_timers(imported, import, home, what);
+        return import_timers(imported, import, entry, what);
     const int r = path_owner_become(entry->pw_uid);
-    const char *why = r ? strerror(-r) : import_timers(imported, import, home, what);
+    const char *why = r ? strerror(-r) : import_timers(imported, import, getpwnam(import->user), what);
     path_owner_restore();
     return why ? arena_text_format(&imported->arena, "%s (read with the permissions of %s)", why,
                                    import->user)
