@@ -229,22 +229,45 @@ void root_keys_send_all(const struct authority_log *log, void (*send)(void *cont
 
 // --- void entries that nobody has reviewed ---
 
+static bool names_as_void(const struct authority_log_entry *checkpoint,
+                          const struct authority_log_entry *entry)
+{
+    for (size_t i = 0; i < checkpoint->entry.checkpoint.voided_count; i++)
+        if (memcmp(&checkpoint->entry.checkpoint.voided[i], &entry->id, sizeof(struct record_prefix)) == 0)
+            return true;
+    return false;
+}
+
 static bool is_listed(const struct authority_log *log, const struct authority_log_entry *entry)
 {
-    for (const struct authority_log_entry *at = log->checkpoint; at; at = checkpoint_before(at)) {
-        const size_t count = at->entry.checkpoint.voided_count;
-        if (count == LIMIT_AUTHORITY_VOIDED_COUNT_MAX && entry->number < at->number)
+    for (const struct authority_log_entry *at = log->checkpoint; at; at = checkpoint_before(at))
+        if (names_as_void(at, entry) ||
+            (at->entry.checkpoint.voided_count == LIMIT_AUTHORITY_VOIDED_COUNT_MAX &&
+             entry->number < at->number))
             return true;
-        for (size_t i = 0; i < count; i++)
-            if (memcmp(&at->entry.checkpoint.voided[i], &entry->id, sizeof(struct record_prefix)) == 0)
-                return true;
-    }
     return false;
 }
 
 bool root_keys_is_unreviewed(const struct authority_log *log, const struct authority_log_entry *entry)
 {
     return entry->is_void && !is_listed(log, entry);
+}
+
+uint64_t root_keys_find_undoing(const struct authority_log *log, uint64_t number)
+{
+    const struct authority_log_entry *next = NULL, *before = log->checkpoint;
+    for (; before && before->number > number; before = checkpoint_before(before))
+        next = before;
+    for (size_t i = authority_log_index_of(log, before ? before->number : 0);
+         next && i < log->entry_count && log->entries[i]->number < next->number; i++) {
+        const struct authority_log_entry *entry = log->entries[i];
+        // The start of a long void branch may not be listed, or not even stored.
+        if (entry->is_void && names_as_void(next, entry))
+            return number >= entry->number || !next->previous || number > next->previous->number
+                       ? next->number
+                       : 0;
+    }
+    return 0;
 }
 
 const struct authority_log_entry *root_keys_find_gap(const struct authority_log *log)

@@ -26,6 +26,10 @@ bool root_keys_may_sign(const struct authority_log *log, const struct public_key
 uint64_t root_keys_next_term(const struct authority_log *log);
 // Returns true if the entry is void, and no checkpoint of the active chain says that its signer knew of it.
 bool root_keys_is_unreviewed(const struct authority_log *log, const struct authority_log_entry *entry);
+// If an entry that is now void may have been in force when a record with this authority number was signed,
+// returns the number of the checkpoint that has voided it, and otherwise 0. Entries that the checkpoint's
+// signer did not know of do not count, because a replaced key can go on signing them.
+uint64_t root_keys_find_undoing(const struct authority_log *log, uint64_t number);
 // Returns a void entry of the last term that has so many that further ones may have been dropped, or NULL.
 const struct authority_log_entry *root_keys_find_gap(const struct authority_log *log);
 

@@ -5,15 +5,27 @@
 
 #include "crdt/node_directory.h"
 #include "crdt/permission_check.h"
+#include "crdt/root_keys.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/os/clock.h"
 
-// Returns the number of the entry that has revoked the record's signer, or 0.
+uint64_t revoked_changes_find_undoing(const struct authority_log *log, const struct directory_record *record)
+{
+    if (record->kind == ENVELOPE_NODE)
+        return root_keys_find_undoing(log, record->body.node.authority_number);
+    return record->kind == ENVELOPE_INVITE && record->body.invite.expels.size
+               ? root_keys_find_undoing(log, record->body.invite.authority_number)
+               : 0;
+}
+
+// Returns the number of the entry that has revoked the record's signer or undone what it may have copied, or
+// 0.
 static uint64_t revocation_number(const struct session *session, const struct directory_record *record)
 {
-    const struct authority_log_revocation *revocation =
-        authority_log_find_revocation(&session->trust.log, &record->signer);
-    return revocation ? revocation->number : 0;
+    const struct authority_log *log = &session->trust.log;
+    const struct authority_log_revocation *revocation = authority_log_find_revocation(log, &record->signer);
+    const uint64_t undoing = revoked_changes_find_undoing(log, record);
+    return MAX_OF(revocation ? revocation->number : 0, undoing);
 }
 
 static bool has_expired(const struct session *session, const struct directory_record *record)
@@ -142,7 +154,7 @@ bool revoked_changes_exist(const struct authority_log *log)
     for (size_t i = 0; i < log->operator_count; i++)
         if (log->operators[i].is_revoked)
             return true;
-    return false;
+    return log->checkpoint && log->entry_count > log->chain_count;
 }
 
 bool revoked_changes_affect_selection(const struct revoked_changes *changes,

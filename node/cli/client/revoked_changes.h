@@ -4,6 +4,9 @@
 // given a device a name, labels or a role that the user trusts. Each later record copies those, so only one
 // accepts them: `katydid role` with the node's present role, which changes nothing else.
 //
+// What any key has copied from a node while a root key's thief had entries in force counts likewise, because
+// the copy outlasts the rotation.
+//
 // An expired key can backdate such records until it is revoked, so secrets ask about those too.
 #ifndef NODE_CLI_CLIENT_REVOKED_CHANGES_H
 #define NODE_CLI_CLIENT_REVOKED_CHANGES_H
@@ -29,7 +32,10 @@ void revoked_changes_find(const struct session *session, const struct directory_
 // Returns true if some job could select the node only because of the changes.
 bool revoked_changes_affect_selection(const struct revoked_changes *changes,
                                       const struct directory_node *node);
-bool revoked_changes_exist(const struct authority_log *log); // false if no key is revoked
+// Returns root_keys_find_undoing() for a record that copies a node's state: an edit, or the invite of a
+// replacement. Returns 0 for any other.
+uint64_t revoked_changes_find_undoing(const struct authority_log *log, const struct directory_record *record);
+bool revoked_changes_exist(const struct authority_log *log); // false if no key is revoked and no entry void
 // Fails if one-off work would go to a node because of such changes, or would send files, input or variables
 // to a node that such a key has invited. Returns a command_status and prints errors to stderr.
 int revoked_changes_check_work(struct session *session, const struct definition *work) WARN_UNUSED;

@@ -11,6 +11,7 @@
 #include "crdt/table_record.h"
 #include "node/cli/client/content_stream.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/own_entries.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/shown_versions.h"
@@ -647,6 +648,8 @@ int sign_put(struct client *client, const struct trust *trust, const struct byte
         // batches that were not yet durable.
         at = at && client->reconnect_count ? 0 : end;
     }
+    if (status == COMMAND_DONE)
+        own_entries_save(trust, records, count);
     return status;
 }
 

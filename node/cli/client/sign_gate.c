@@ -113,9 +113,24 @@ static bool keeps_unseen_files(const struct signer *signer, const struct gate_or
            !seen_get(signer->trust->seen, key_of_files(&origin->attached));
 }
 
-void gate_judge_files(const struct signer *signer, struct gate_origin *origin,
-                      const struct definition *definition, bool is_revoking)
+// Returns true if another key's job would get a user, nodes, gateways or values that its author may not use.
+// That author may have edited it since the user looked.
+static bool exceeds_author(const struct signer *signer, const struct gate_origin *origin,
+                           const struct definition *definition)
 {
+    const struct permission_request request = permission_for_definition(definition);
+    const struct scope *scope =
+        gate_is_adopted(signer, origin) ? permission_find_scope(&signer->trust->log, &origin->key) : NULL;
+    return scope && !origin->is_denied &&
+           (!permission_is_in_scope(scope, &request) || permission_find_foreign_source(scope, definition) ||
+            (scope->labels.count && definition->webhook.gateways));
+}
+
+void gate_judge_job(const struct signer *signer, struct gate_origin *origin,
+                    const struct definition *definition, bool is_revoking)
+{
+    origin->is_unproven |= origin->has_namesake && gate_is_adopted(signer, origin);
+    origin->is_restricted |= exceeds_author(signer, origin, definition);
     if (keeps_unseen_files(signer, origin, definition) &&
         (is_revoking || origin->is_denied || share_key_is_restricted(&signer->trust->log, &origin->key)))
         origin->unseen = origin->attached;
@@ -214,26 +229,12 @@ int gate_pass(const struct signer *signer, const struct gate_origin *origin, str
         origin->subject, print_hex(&origin->id, GATE_DIGIT_COUNT_MIN / 2).text);
 }
 
-// Returns true if another key's command would get a user, nodes or values that its author may not use. That
-// author may have edited it since the user looked.
-static bool exceeds_author(const struct signer *signer, const struct gate_origin *origin,
-                           const struct definition *definition)
-{
-    const struct permission_request request = permission_for_definition(definition);
-    const struct scope *scope =
-        gate_is_adopted(signer, origin) ? permission_find_scope(&signer->trust->log, &origin->key) : NULL;
-    return scope && !origin->is_denied &&
-           (!permission_is_in_scope(scope, &request) || permission_find_foreign_source(scope, definition));
-}
-
 int gate_pass_job(const struct signer *signer, const struct gate_origin *base,
                   const struct definition *definition)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     struct gate_origin judged = *base, *origin = &judged;
-    origin->is_unproven |= base->has_namesake && gate_is_adopted(signer, base);
-    origin->is_restricted |= exceeds_author(signer, base, definition);
-    gate_judge_files(signer, origin, definition, false);
+    gate_judge_job(signer, origin, definition, false);
     if (!origin->unseen.size_bytes && keeps_unseen_files(signer, origin, definition))
         warn_of_files(origin, &origin->attached);
     if (!gate_has_doubt(origin) && !gate_is_adopted(signer, origin))

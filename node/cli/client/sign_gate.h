@@ -22,7 +22,7 @@ struct gate_origin {                  // the verified record that the content wa
     struct record_id id;
     struct content_ref attached; // of a job; zero if the command reads those files anyway
     char job[NAME_JOB_SIZE];     // that can read them
-    struct content_ref unseen;   // those files, if gate_judge_files() doubts them
+    struct content_ref unseen;   // those files, if gate_judge_job() doubts them
     bool is_denied;              // the author's key is revoked, unknown, expired or narrowed
     bool is_outdated;            // the user has seen a later record (seen_versions.h)
     bool is_unproven;            // only the agent says that this is the record that the user asked for
@@ -54,10 +54,11 @@ bool gate_knows_pattern(const struct trust *trust, const struct trust_definition
 void gate_remember_pattern(const struct trust *trust, const struct node_id *signer,
                            const struct definition *job, const char *pattern);
 
-// Doubts `origin` if `definition` keeps attached files of another key that the user has never signed. They
-// can be the command, and are too large to show. A key without limits is trusted, unless `is_revoking` it.
-void gate_judge_files(const struct signer *signer, struct gate_origin *origin,
-                      const struct definition *definition, bool is_revoking);
+// Adds the doubts that gate_pass_job() would: `definition` leaves the scope of the author, or keeps attached
+// files of another key that the user has never signed. Those can be the command, and are too large to show.
+// The files of a key without limits are trusted, unless `is_revoking` it.
+void gate_judge_job(const struct signer *signer, struct gate_origin *origin,
+                    const struct definition *definition, bool is_revoking);
 // Remembers in the key directory that the user has signed the job's attached files.
 void gate_remember_files(const struct trust *trust, const struct definition *job);
 

@@ -1,4 +1,8 @@
 # test_other_keys.py - what the jobs of another key can do to the owner's commands.
+import os
+import pty
+import subprocess
+
 import fleet
 import fleet_case
 import suite
@@ -36,6 +40,28 @@ class OtherKeys(fleet_case.FleetCase):
         for name, *options in ("lab/spy", "--param", "TOKEN=none"), ("lab/plain",):  # the second gets them in its history
             node.add(name, "--operator", guest, "--after", "main/deploy", *options, "--", "echo", "marker")
             self.assertRegex(node.run("set", name, "--note", "x", status=fleet.FAILED).stderr, "(?s)marker.*--accept")
+
+    def test_an_edit_asks_before_a_webhook_leaves_its_authors_labels(self):
+        node = self.fleet.first_node()
+        node.run("label", "one", "site=lab")
+        guest = "--operator", node.operator("guest", "--namespace", "lab", "--label", "site=lab")
+        node.add("lab/job", *guest, "--", "true")
+        node.run(*guest, "hook", "add", "lab/job")
+        node.run("label", "one", "site=vault")
+        self.assertIn("--accept", node.run("set", "lab/job", "--note", "x", status=fleet.FAILED).stderr)
+
+    def test_adopting_asks_only_after_the_revocation(self):
+        node = self.fleet.first_node()
+        node.add("lab/job", "--operator", node.operator("guest", "--namespace", "lab"), "--event", "main/go", "--", "true")
+        keyboard, terminal = pty.openpty()
+        with subprocess.Popen(node.command("key", "revoke", "guest", "--adopt"), stdin=terminal, stdout=terminal, stderr=terminal,
+                              env=self.fleet.environment):
+            try:
+                fleet.wait_until(lambda: "revoked" in [row["state"] for row in node.ask("key", "list")], 30, "the key is revoked")
+            finally:
+                os.write(keyboard, b"n\nn\n")
+        for descriptor in keyboard, terminal:
+            os.close(descriptor)
 
     def test_an_edit_says_that_a_job_without_its_pin_reaches_all_workers(self):
         node = self.fleet.first_node()

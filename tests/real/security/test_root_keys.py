@@ -33,9 +33,9 @@ class RootKeys(Desk):
     def as_thief(self, node, *words, **options):
         return node.run("--keys", self.stolen, *words, **options)
 
-    def grant_thief(self, node, *options, name="thief", status=fleet.DONE):
+    def grant_thief(self, node, *options, name="thief", as_name=None, status=fleet.DONE):
         key = self.fleet.path(f"{name}.key")
-        request = self.as_thief(node, "key", "request", name, "--out", key).stdout
+        request = self.as_thief(node, "key", "request", as_name or name, "--out", key).stdout
         self.as_thief(node, "key", "grant", "-", *options, stdin=request, status=status)
         return "--operator", key
 
@@ -87,6 +87,63 @@ class RootKeys(Desk):
         notices = " ".join(self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr.split())
         self.assertIn("the peer evil was labelled, drained", notices)
         self.assertNotIn("the peer two", notices)
+
+    def test_a_node_whose_state_the_owner_has_copied_from_the_thief_is_named_and_doubted(self):
+        lab = "--operator", self.one.operator("lab", "--namespace", "lab", *fleet.USER)
+        self.fleet.join("kiosk", self.one, "--worker", start=False)
+        entry = self.head()
+        self.as_thief(self.one, "key", "grant", "lab", "--namespace", "*", "--user", "*", "--action", "*", status=None)
+        self.fleet.node("evil").run("join", "-", "--name", "evil", stdin=self.as_thief(self.one, *lab, "invite").stdout)
+        self.one.run("label", "evil", "site=home", status=None)
+        for words in ("expel", "evil"), ("role", "kiosk", "peer"):  # the rotation undoes both
+            self.as_thief(self.one, *lab, *words, status=None)
+        self.fleet.node("new").run("join", "-", "--name", "kiosk", stdin=self.one.run("invite", "--replace", "kiosk").stdout)
+        notices = " ".join(self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr.split())
+        self.await_recovery_of(self.one)
+        for name in "evil", "kiosk":
+            self.assertIn(f"the peer {name} was", notices)
+            self.assertIn("--yes", self.one.run("secret", "set", name, "--node", name, stdin="value", status=fleet.FAILED).stderr)
+        self.one.run("role", "kiosk", "peer")
+        self.one.run("secret", "set", "kiosk", "--node", "kiosk", stdin="value")
+
+    def put_decoy(self, name):
+        """Lets the thief replace an operator's key with one of their own. Returns the entry before that."""
+        entry = self.head()
+        self.as_thief(self.one, "key", "revoke", name)
+        self.grant_thief(self.one, name=name + "-decoy", as_name=name)
+        return entry
+
+    def test_a_key_expires_if_its_revocation_has_met_a_decoy(self):
+        self.one.operator("bob")
+        entry = self.put_decoy("bob")
+        self.one.run("key", "revoke", "bob")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry, "--keep", self.head())
+        self.await_recovery_of(self.one)
+        self.assertEqual(self.states()["bob"], "ended")
+
+    def test_a_renewal_of_a_decoy_cannot_be_kept(self):
+        self.one.operator("ci", "--expires", "2d")
+        rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.put_decoy("ci")
+        self.one.run("key", "grant", "ci", "--expires", "90d")
+        self.assertIn("not yours", self.one.run(*rotate, "--keep", self.head(), status=fleet.FAILED).stderr)
+
+    def test_a_narrowing_that_a_rotation_undoes_is_named(self):
+        self.one.operator("bob")
+        rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.head()
+        self.one.run("key", "grant", "bob", "--namespace", "lab")
+        self.assertIn("your change of bob is undone", self.one.run(*rotate).stderr)
+
+    def test_a_revocation_on_a_node_that_lacks_a_narrowing_keeps_that(self):
+        bob, _, host = self.one.operator("bob"), self.one.operator("carl"), self.fleet.join("host", self.one)
+        fleet.wait_until(lambda: "carl" in host.run("--keys", self.stolen, "key", "list").stdout, 60, "the host has the grants")
+        host.stop()
+        self.one.run("key", "grant", "bob", "--namespace", "lab", "--force")
+        self.one.stop()
+        host.start()
+        self.as_thief(host, "--operator", bob, "add", "planted", "--", "true")
+        host.run("key", "revoke", "carl", "--force")
+        self.assertEqual({row["name"]: row["namespaces"] for row in host.ask("key", "list")}["bob"], ["lab"])
+        self.assertEqual(host.ask("key", "revoke", "bob", "--adopt", "--force")["jobs"], [])
 
     def test_stolen_root_key_is_undone_with_all_that_followed(self):
         two = self.fleet.join("two", self.one)

@@ -21,7 +21,7 @@ enum { BATCHES_TASK_STOP_MS = 30000 };
 struct batches_orphans { // the tasks of a batch that the revocation of their key has left undone
     struct node_id key;
     bool adopts;        // submit them again, with the caller's key
-    bool was_revoked;   // the key was revoked before this command, so its tasks are doubted (sign_gate.h)
+    bool is_doubted;    // the key had lost rights before this command, so its tasks are doubted (sign_gate.h)
     uint64_t until_ms;  // monotonic time up to which an adoption waits for running tasks to stop
     int64_t room_bytes; // tasks are adopted while this is positive; their chunks are subtracted
     size_t count;       // of such tasks; set by batches_adopt(), like the next

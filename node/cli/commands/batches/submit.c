@@ -456,7 +456,7 @@ static int retry_submission(struct submission *submission, struct trust_definiti
             .job = old, .is_foreign = !node_id_equal(author, &submission->session.signer.operator_->id)};
         struct gate_origin source = gate_origin_of_job(&submission->session.trust, &chunks[i]);
         source.is_denied &= !submission->trusts_author;
-        gate_judge_files(&submission->session.signer, &source, chunk, true);
+        gate_judge_job(&submission->session.signer, &source, chunk, true);
         source.attached = (struct content_ref){0}; // sign_chunk() copies them from the old job
         RETURN_IF_ERROR(sign_chunk(submission, chunk, expires_ms, origin, &source));
     }
@@ -601,7 +601,7 @@ int batches_adopt(const struct command_line *line, const char *batch, struct bat
     keep_fitting(view, orphans);
     if (!view->task_count)
         return COMMAND_DONE;
-    submission.trusts_author = !orphans->was_revoked;
+    submission.trusts_author = !orphans->is_doubted;
     RETURN_IF_ERROR(resubmit(&submission, &orphans->key));
     return attachments_replicate(&submission.attachments, &submission.session.client);
 }

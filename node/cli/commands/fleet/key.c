@@ -175,23 +175,31 @@ bool key_name_is_allowed(const char *name)
            !name_is_listed(name, KEY_ROOT_NAME ",recovery-key");
 }
 
-const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text)
+int key_find_operator(const struct trust *trust, const char *text, const struct authority_log_operator **ret)
 {
     const struct authority_log_operator *named = NULL, *by_id = NULL;
-    size_t id_count = 0;
+    size_t id_count = 0, valid_count = 0;
     for (size_t i = 0; i < trust->log.operator_count; i++) {
         const struct authority_log_operator *operator_ = &trust->log.operators[i];
-        if (strcmp(operator_->name, text) == 0 && (!named || named->is_revoked))
+        const bool is_named = strcmp(operator_->name, text) == 0;
+        valid_count += is_named && !operator_->is_revoked;
+        if (is_named && (!named || named->is_revoked))
             named = operator_;
         if (change_signer_has_prefix(&operator_->id, text)) {
             by_id = operator_;
             id_count++;
         }
     }
-    if (named || id_count <= 1)
-        return named ? named : by_id;
-    print_notice("the ids of several keys begin with %s; give the operator's name", text);
-    return NULL;
+    if (valid_count > 1)
+        return print_failure("several keys are called %s, which a thief of the root key can cause; see "
+                             "`katydid key log`, and give an id",
+                             text);
+    if (!named && id_count > 1)
+        return print_failure("the ids of several keys begin with %s; give the operator's name, or the whole "
+                             "id from `katydid key list --json`",
+                             text);
+    *ret = named ? named : by_id;
+    return COMMAND_DONE;
 }
 
 static int check_root(const struct trust *trust, const char *path, const struct keystore_key *key)

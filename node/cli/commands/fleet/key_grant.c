@@ -238,7 +238,8 @@ static int use_request(struct granting *granting, const char *path)
         return print_failure(
             "the request for %s carries the key of %s; ask for a new one from `katydid key request`",
             request.name, holder);
-    const struct authority_log_operator *same = key_find_operator(trust, request.name);
+    const struct authority_log_operator *same = NULL;
+    RETURN_IF_ERROR(key_find_operator(trust, request.name, &same));
     if (same && !same->is_revoked && memcmp(&same->key, &request.key, sizeof same->key) != 0)
         return print_failure(
             "operator %s already exists; revoke the old key first, or use another name in the request",
@@ -252,7 +253,8 @@ static int use_request(struct granting *granting, const char *path)
 static int select_operator(const struct command_line *line, struct granting *granting)
 {
     const char *target = command_line_argument(line, 1);
-    const struct authority_log_operator *named = key_find_operator(&granting->session.trust, target);
+    const struct authority_log_operator *named = NULL;
+    RETURN_IF_ERROR(key_find_operator(&granting->session.trust, target, &named));
     const bool is_file = strcmp(target, "-") == 0 || strchr(target, '/') || name_glob("*.request", target);
     if (named) {
         memcpy(granting->entry.operator_.name, named->name, strlen(named->name) + 1);

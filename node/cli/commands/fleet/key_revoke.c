@@ -8,6 +8,7 @@
 #include "crdt/scope_match.h"
 #include "crdt/table_record.h"
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/own_entries.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/client/verified_secrets.h"
@@ -47,6 +48,7 @@ struct revoking {
     char name[NAME_SIZE];
     bool is_root;    // the key is a root key, not an operator key
     bool is_revoked; // the key was already revoked
+    bool is_doubted; // see had_lost_rights()
     bool adopts;
     bool has_refusal;    // the user or the agent has refused an adoption
     bool may_ask;        // the revocation is stored, so a question cannot hold it up
@@ -96,19 +98,30 @@ static int refuse_unknown(const struct authority_log *log, const char *name)
                         typo_hint(&typo, "`katydid key list` shows them").text);
 }
 
+// `--adopt` vouches for a key that this command revokes. One that had lost rights before may have been
+// stolen, and can have backdated its records. Call this before the revocation is signed.
+static bool had_lost_rights(const struct trust *trust, const struct authority_log_operator *operator_)
+{
+    return operator_->is_revoked || seen_get(trust->seen, seen_key_of_id(SEEN_REVOCATION, &operator_->id)) ||
+           trust_lacks_grant(trust, operator_) ||
+           permission_has_expired(&trust->log, &operator_->id, clock_wall_ms());
+}
+
 static int select_key(const struct command_line *line, struct revoking *revoking)
 {
     const char *name = command_line_argument(line, 1);
-    const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
+    const struct authority_log_operator *operator_ = NULL;
     if (strcmp(name, KEY_ROOT_NAME) == 0) {
         RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, true, &revoking->root));
         return select_root(revoking);
     }
+    RETURN_IF_ERROR(key_find_operator(&revoking->session.trust, name, &operator_));
     if (!operator_)
         return refuse_unknown(&revoking->session.trust.log, name);
     revoking->id = operator_->id;
     revoking->key = operator_->key;
     revoking->is_revoked = operator_->is_revoked;
+    revoking->is_doubted = had_lost_rights(&revoking->session.trust, operator_);
     memcpy(revoking->name, operator_->name, strlen(operator_->name) + 1);
     return COMMAND_DONE;
 }
@@ -130,17 +143,9 @@ static bool claim_room(struct revoking *revoking)
     return revoking->room_bytes > 0;
 }
 
-// `--adopt` vouches for a key that this command revokes. One that was revoked before may have been stolen.
-static bool was_revoked(const struct revoking *revoking)
+// Returns false if the gate would ask before the key is revoked.
+static bool may_pass_now(struct revoking *revoking, const struct gate_origin *origin)
 {
-    return revoking->is_revoked ||
-           seen_get(revoking->session.trust.seen, seen_key_of_id(SEEN_REVOCATION, &revoking->id));
-}
-
-// Prepares `origin` for the gate. Returns false if the gate would ask before the key is revoked.
-static bool prepare_origin(struct revoking *revoking, struct gate_origin *origin)
-{
-    origin->is_denied = was_revoked(revoking);
     const bool must_wait = !revoking->may_ask && gate_has_doubt(origin);
     revoking->has_postponed |= must_wait;
     return !must_wait;
@@ -167,8 +172,9 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
                      name_short_job(view->job));
     definition.webhook = (struct definition_webhook){0};
     struct gate_origin origin = gate_origin_of_base(signer->trust, &view->signed_);
-    gate_judge_files(signer, &origin, &definition, true);
-    if (!prepare_origin(revoking, &origin))
+    origin.is_denied = revoking->is_doubted;
+    gate_judge_job(signer, &origin, &definition, true);
+    if (!may_pass_now(revoking, &origin))
         return COMMAND_FAILED;
     struct buffer record = {0};
     if (sign_definition(signer, &definition, &origin, &record, NULL) != COMMAND_DONE) {
@@ -260,7 +266,8 @@ static int collect_secrets(struct revoking *revoking)
             continue;
         }
         struct gate_origin origin = secrets_origin(session, entry);
-        if (revoking->adopts && (!claim_room(revoking) || !prepare_origin(revoking, &origin)))
+        origin.is_denied = revoking->is_doubted;
+        if (revoking->adopts && (!claim_room(revoking) || !may_pass_now(revoking, &origin)))
             continue;
         if (revoking->adopts &&
             (gate_pass(&session->signer, &origin, (struct bytes){0}) || adopt_secret(revoking, entry))) {
@@ -393,7 +400,7 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
         list_one_off(revoking, reply.is.record, batches);
     struct batches_orphans orphans = {.key = revoking->id,
                                       .adopts = revoking->adopts,
-                                      .was_revoked = was_revoked(revoking),
+                                      .is_doubted = revoking->is_doubted,
                                       .until_ms = clock_now_ms() + BATCHES_TASK_STOP_MS,
                                       .room_bytes = revoking->room_bytes};
     // The key chooses the number of batches, and each takes a query. A repeated --adopt has no urgent report.
@@ -506,13 +513,15 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     struct session *session = &revoking->session;
     RETURN_IF_ERROR(session_open(line, session));
     const bool names_root = strcmp(command_line_argument(line, 1), KEY_ROOT_NAME) == 0;
-    const struct authority_log_operator *namesake = key_find_operator(&session->trust, KEY_ROOT_NAME);
-    if (names_root && namesake && !namesake->is_revoked) // earlier versions granted that name
+    const struct authority_log_operator *namesake = NULL;
+    if (names_root && !key_find_operator(&session->trust, KEY_ROOT_NAME, &namesake) && namesake &&
+        !namesake->is_revoked) // earlier versions granted that name
         print_notice("this concerns the root key; to revoke the operator named " KEY_ROOT_NAME
                      ", run `katydid key revoke %s`",
                      print_hex(&namesake->id, sizeof namesake->id).text);
     if (names_root && root_keys_in_force(&session->trust.log))
         return key_replace(line, false);
+    RETURN_IF_ERROR(own_entries_catch_up(&session->client, &session->trust));
     RETURN_IF_ERROR(select_key(line, revoking));
     RETURN_IF_ERROR(revocation_select_restored(line, true, session, &revoking->revocation));
     RETURN_IF_ERROR(revocation_select_restored(line, false, session, &revoking->revocation));

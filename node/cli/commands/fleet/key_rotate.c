@@ -1,12 +1,12 @@
 // key_rotate.c - `key rotate` replaces a root key by signing a checkpoint (crdt/root_keys.h), and `key log`
 // shows the entries that the checkpoint will accept or void.
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "crdt/root_keys.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/sign_gate.h"
 #include "node/cli/client/verified_nodes.h"
@@ -184,6 +184,9 @@ struct rotation {
     // it. A key cannot be revoked anew until its records are valid again, because only then does the agent
     // list them.
     struct buffer revoked, expiring;
+    // Owned: has the name that an operator had when the user revoked it or changed its scope after
+    // `accepted`. The value is true unless --keep names that change.
+    json_t *changed_names;
 };
 
 static void rotation_deinit(struct rotation *rotation)
@@ -197,6 +200,7 @@ static void rotation_deinit(struct rotation *rotation)
     buffer_deinit(&rotation->disturbed);
     buffer_deinit(&rotation->revoked);
     buffer_deinit(&rotation->expiring);
+    json_decref(rotation->changed_names);
 }
 
 static int open_signer(const struct command_line *line, struct rotation *rotation)
@@ -310,21 +314,44 @@ static bool is_kept(const struct command_line *line, const struct authority_log_
     return false;
 }
 
+// Returns true if the entry revokes a key or changes its scope, and so ends a list of that key's records.
+static bool has_list(const struct authority_log_entry *entry)
+{
+    return entry->entry.change == AUTHORITY_REVOKE ? !entry->entry.revoke.more
+                                                   : entry->previous && entry->previous->entry.revoke.more;
+}
+
+// Returns the last grant of the entry's subject on its branch, from `from` back, or NULL.
+static const struct authority_log_entry *find_grant(const struct authority_log_entry *entry,
+                                                    const struct authority_log_entry *from)
+{
+    while (from && !(from->entry.change == AUTHORITY_OPERATOR &&
+                     public_key_equal(subject_of(from), subject_of(entry))))
+        from = from->previous;
+    return from;
+}
+
 static void survey_operators(const struct command_line *line, struct rotation *rotation)
 {
     const struct trust *trust = &rotation->session.trust;
     const struct authority_log_entry *ancestor = rotation->accepted;
+    rotation->changed_names = json_object();
     for (size_t i = trust->log.entry_count; i-- > 0;) {
         const struct authority_log_entry *entry = trust->log.entries[i];
         const struct node_id id = node_id_of(subject_of(entry));
         if (!entry->is_void && entry->entry.change == AUTHORITY_REVOKE && !entry->entry.revoke.more)
             buffer_add(&rotation->revoked, &id, sizeof id);
-        if (entry == ancestor)
+        if (entry == ancestor) {
             ancestor = ancestor->previous;
-        else if (!entry->is_void && !entry->entry.revoke.more &&
-                 authority_log_find_operator(&trust->log, &id) && !is_own(trust, entry) &&
-                 !is_kept(line, entry))
+        } else if (is_kept(line, entry) || (!entry->is_void && is_own(trust, entry))) {
+            const struct authority_log_entry *grant = has_list(entry) ? find_grant(entry, entry) : NULL;
+            if (grant && !json_object_get(rotation->changed_names, grant->entry.operator_.name))
+                json_object_set_new(rotation->changed_names, grant->entry.operator_.name,
+                                    json_boolean(!is_kept(line, entry)));
+        } else if (!entry->is_void && !entry->entry.revoke.more &&
+                   authority_log_find_operator(&trust->log, &id)) {
             buffer_add(&rotation->disturbed, &id, sizeof id);
+        }
     }
 }
 
@@ -343,6 +370,23 @@ static int pass_kept(const struct command_line *line, struct rotation *rotation,
     return gate_pass(
         &(struct signer){.line = line}, &origin,
         bytes_of_text("It was not signed with this key directory. A thief can imitate an entry of yours.\n"));
+}
+
+// A grant copies the key and the scope of the one before it. Returns true if that leads to a grant of others
+// that becomes void.
+static bool copies_foreign_grant(const struct command_line *line, const struct rotation *rotation,
+                                 const struct authority_log_entry *entry)
+{
+    const struct authority_log_entry *valid = rotation->accepted;
+    for (const struct authority_log_entry *grant = entry; (grant = find_grant(entry, grant->previous));) {
+        while (valid && valid->number > grant->number)
+            valid = valid->previous;
+        if (grant == valid)
+            break;
+        if (!is_own(&rotation->session.trust, grant) && !is_kept(line, grant))
+            return true;
+    }
+    return false;
 }
 
 // Signs a copy of the entry, and before it of the parts of its list of records.
@@ -372,10 +416,13 @@ static int sign_kept(const struct command_line *line, struct rotation *rotation)
                                text);
         RETURN_IF_ERROR(pass_kept(line, rotation, entry));
         const struct node_id id = node_id_of(subject_of(entry));
-        const bool has_list = entry->entry.change == AUTHORITY_REVOKE ||
-                              (entry->previous && entry->previous->entry.revoke.more);
-        if (has_list && (entry->is_void || is_in(&rotation->disturbed, &id))) // the list may be incomplete
+        if (has_list(entry) &&
+            (entry->is_void || is_in(&rotation->disturbed, &id))) // the list may be incomplete
             buffer_add(&rotation->expiring, &id, sizeof id);
+        else if (entry->entry.change == AUTHORITY_OPERATOR && copies_foreign_grant(line, rotation, entry))
+            return print_failure("--keep %s: that grant copies the key or the scope of %s from an earlier "
+                                 "one that is not yours; leave it out, and repeat the change afterwards",
+                                 text, entry->entry.operator_.name);
         else
             sign_again(rotation, entry);
     }
@@ -432,6 +479,12 @@ static int try_entries(struct rotation *rotation)
                 "this would undo your revocation of %s; name that entry with --keep, or wait until "
                 "it has reached this node. If a thief signed it on this machine, remove %s/versions",
                 revived->name, session->trust.keys);
+    // A thief who has changed a key can have given its name to a decoy, which the user's change then met.
+    const struct authority_log *log = &session->trust.log;
+    for (const struct authority_log_operator *key = log->operators;
+         key < log->operators + log->operator_count; key++)
+        if (is_in(&rotation->disturbed, &key->id) && json_object_get(rotation->changed_names, key->name))
+            buffer_add(&rotation->expiring, &key->id, sizeof key->id);
     return COMMAND_DONE;
 }
 
@@ -513,26 +566,43 @@ static void warn_of_revived(const struct rotation *rotation)
             print_notice("warning: %s was revoked, and is valid again; unless the thief did that, run "
                          "`katydid key revoke %s` now",
                          key->name, key->name);
+        else if (!key->is_revoked && json_is_true(json_object_get(rotation->changed_names, key->name)))
+            print_notice("warning: your change of %s is undone; check `katydid key list`, and repeat it",
+                         key->name);
 }
 
-// An edit of a node copies all of its state, and alone makes it a member. So it outlasts the entries that are
-// now void.
-static void warn_of_edited_nodes(const struct rotation *rotation, uint64_t accepted_number)
+// Returns the last record that outlasts the void entries although it may have copied the node's state from
+// them, or NULL. The directory is still that of the former log.
+static const struct directory_record *find_copy(const struct authority_log *log,
+                                                const struct directory_node *node)
 {
-    const struct session *session = &rotation->session;
+    const struct directory_record *copy = NULL;
+    for (const struct directory_record *each = node->records; each; each = each->next) {
+        const struct directory_record *record = each->invite ? each->invite : each;
+        const struct authority_log_operator *signer = authority_log_find_operator(log, &record->signer);
+        if (!signer || !authority_log_was_unrestricted(signer))
+            continue;
+        if (each->is_expelling)
+            return NULL;
+        if (revoked_changes_find_undoing(log, record) == log->checkpoint->number)
+            copy = record;
+    }
+    return copy;
+}
+
+static void warn_of_edited_nodes(const struct session *session)
+{
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        const struct directory_record *edit = NULL;
-        for (const struct directory_record *record = node->records; record; record = record->next)
-            if (record->kind == ENVELOPE_NODE && record->body.node.authority_number > accepted_number &&
-                !authority_log_has_voided(&session->trust.log, &record->signer))
-                edit = record;
-        if (edit && !edit->is_expelling)
-            print_notice(
-                "warning: the %s %s was labelled, drained or given a role after entry %" PRIu64
-                ", so it keeps the membership, role and labels that it had then, even from the thief; "
-                "check `katydid members`, and `katydid expel %s` if it is not yours",
-                edit->body.node.is_worker ? "worker" : "peer", edit->body.node.name, accepted_number,
-                print_hex(&node->id, 4).text);
+        const struct directory_record *copy = find_copy(&session->trust.log, node);
+        if (!copy)
+            continue;
+        const bool is_worker =
+            copy->kind == ENVELOPE_NODE ? copy->body.node.is_worker : copy->body.invite.is_worker;
+        print_notice(
+            "warning: the %s %s was labelled, drained, replaced or given a role under the void entries, so "
+            "it keeps the membership, role and labels that it had then, even from the thief; check `katydid "
+            "members --all`, then `katydid expel %s` it, or accept it with `katydid role`",
+            is_worker ? "worker" : "peer", node->name, print_hex(&node->id, 4).text);
     }
 }
 
@@ -545,7 +615,6 @@ int key_replace(const struct command_line *line, bool is_recovery)
     const uint64_t rewind_count = log->rewind_count;
     RETURN_IF_ERROR(open_signer(line, &rotation));
     RETURN_IF_ERROR(select_accepted(line, &rotation));
-    const uint64_t accepted_number = rotation.accepted->number;
     if (command_line_has(line, "head") &&
         nodes_load(session)) // a thief must not be able to stop the rotation this way
         print_notice("going on without the nodes; check `katydid members` afterwards");
@@ -576,7 +645,7 @@ int key_replace(const struct command_line *line, bool is_recovery)
                           document_text(rotation.path), "entries", rows),
                 print_rotated(&rotation, rows, log->rewind_count != rewind_count));
     warn_of_revived(&rotation);
-    warn_of_edited_nodes(&rotation, accepted_number);
+    warn_of_edited_nodes(session);
     if (command_line_has(line, "head")) // after a theft
         print_notice(
             "a device that joins with an earlier token obeys the old key until it reaches a peer of yours; "

@@ -1,0 +1,59 @@
+#include "node/cli/client/own_entries.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "node/cli/client/seen_versions.h"
+#include "node/cli/client/sign.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/keys/sudo_caller.h"
+#include "node/cli/output/print.h"
+#include "node/os/atomic_file_update.h"
+#include "node/os/file.h"
+#include "proto/record/record_batch_framing.h"
+
+#define FILE_NAME "last-entries"
+
+void own_entries_save(const struct trust *trust, const struct bytes *records, size_t count)
+{
+    CLEANUP(buffer_deinit) struct buffer batch = {0};
+    struct envelope envelope;
+    for (size_t i = 0; i < count; i++)
+        if (!envelope_parse(records[i], &envelope) && envelope.kind == ENVELOPE_AUTHORITY)
+            record_batch_add(&batch, records[i]);
+    if (!batch.size || !keystore_exists(trust->keys))
+        return;
+    AUTO_FREE char *path = keystore_path(trust->keys, FILE_NAME);
+    SUDO_ENTER_KEYS(path);
+    const int error = file_update_write(&(struct file_update){.directory = AT_FDCWD, .path = path},
+                                        buffer_view(&batch), 0600, (uid_t)-1, (gid_t)-1);
+    if (error)
+        print_notice("%s: %s; a revocation on a node that lacks this change would undo it", path,
+                     strerror(-error));
+}
+
+static bool load(const struct trust *trust, struct buffer *batch)
+{
+    AUTO_FREE char *path = keystore_path(trust->keys, FILE_NAME);
+    SUDO_ENTER_KEYS(path);
+    return file_load(path, SIZE_MAX, batch) == 0;
+}
+
+int own_entries_catch_up(struct client *client, struct trust *trust)
+{
+    CLEANUP(buffer_deinit) struct buffer batch = {0};
+    AUTO_FREE struct bytes *records = NULL;
+    size_t count = 0, capacity = 0;
+    const struct authority_log_head head = authority_log_get_head(&trust->log);
+    if (!seen_get(trust->seen, seen_key_of_successor(&head.id.hash)) || !load(trust, &batch))
+        return COMMAND_DONE;
+    struct reader reader = reader_of(buffer_view(&batch));
+    for (struct bytes record; record_batch_next(&reader, &record);)
+        if (authority_log_add(&trust->log, record, &(uint64_t){0}) == 0)
+            *APPEND(records, count, capacity) = record;
+    if (!count)
+        return COMMAND_DONE;
+    print_notice("the agent lacks the last change that you signed with the root key; sending it again");
+    RETURN_IF_ERROR(sign_put(client, trust, records, count));
+    return trust_remember_head(trust);
+}
