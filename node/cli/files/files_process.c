@@ -44,9 +44,10 @@ static struct {
     size_t count, capacity;
 } stamps;                          // of the entries of a tree, sorted
 static const char *partial_folder; // is emptied after a failure
-static uint64_t repeated_bytes; // of the archives that are in the tree more than once, and in the store once
-static size_t part_count;       // of the archives that are in the tree so far
-static bool is_repair;          // the tree has only intact entries, but not all
+static uint64_t
+    earlier_bytes;        // of the upstream archives in the tree so far, which the store may have evicted
+static size_t part_count; // of the archives that are in the tree so far
+static bool is_repair;    // the tree has only intact entries, but not all
 
 static void clear(const char *folder)
 {
@@ -233,12 +234,12 @@ static struct content_seal read_seal(const char *word, struct hash *key)
 }
 
 // Returns true if the tree's entries have taken more blocks or inodes than they leave free
-// (crdt/fair_share.h). The store has charged only the archive's bytes to the node that has sent it.
+// (crdt/fair_share.h). The store has charged only the present archive's bytes to the node that has sent it.
 static bool exceeds_share(const struct archive_target *target)
 {
     struct statvfs disk;
     return fstatvfs(target->directory, &disk) == 0 && disk.f_blocks &&
-           (target->part_count + repeated_bytes / disk.f_frsize >
+           (target->part_count + earlier_bytes / disk.f_frsize >
                 files_space_bytes(target->directory) / disk.f_frsize ||
             (disk.f_files && target->part_count > disk.f_favail));
 }
@@ -275,6 +276,7 @@ static void unpack_archive(const struct content_stream *stream, const char *fold
     if (!archive_finish(&target))
         end(FILES_FAILED, target.error);
     part_count = target.part_count;
+    earlier_bytes += target.is_signed ? 0 : stream->ref.size_bytes;
     close(target.directory);
 }
 
@@ -313,8 +315,6 @@ static void write_values(const char *folder, struct bytes values)
 static void unpack_tasks(struct content_stream stream, struct buffer *index, const char *folder)
 {
     struct task_index_entry entry;
-    AUTO_FREE struct hash *unpacked = NULL; // sorted
-    size_t count = 0, capacity = 0, at;
     CLEANUP(file_close_fd) int top = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (top < 0)
         fail_at(folder);
@@ -342,10 +342,6 @@ static void unpack_tasks(struct content_stream stream, struct buffer *index, con
             if (!entry.files.size_bytes)
                 continue;
             require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");
-            if (sorted_find(SORTED(unpacked, count, sorted_by_hash), &entry.files.hash, &at))
-                repeated_bytes += entry.files.size_bytes;
-            else
-                *SORTED_INSERT(unpacked, count, capacity, at) = entry.files.hash;
             unpack_archive(&stream, path);
         }
     }

@@ -234,13 +234,13 @@ class Staging(FilesCase):
                 subprocess.run(["umount", "-l", folder], check=True)
 
     @needs.mounts
-    def test_so_do_the_copies_of_one_archive(self):
-        one, data = self.fleet.first_node(), self.write("data", os.urandom(2**19))
+    def test_so_do_the_archives_of_many_tasks(self):
+        one, data = self.fleet.first_node(), self.fleet.path("data$KATYDID_SHARD")
         folder = os.path.join(one.directory, "files")
         os.mkdir(folder)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", folder], check=True)
         try:
-            one.add("up", "--event", "x", "--shards", "12", "--collect", data, "--", "true")
+            one.add("up", "--event", "x", "--shards", "12", "--collect", data, "--shell", f"head -c 512K /dev/urandom >{data}")
             one.add("down", "--after", "up", "--upstream-files", "--", "true")
             one.run("run", "up")
             fleet.wait_until(lambda: one.ended("down") or any(
