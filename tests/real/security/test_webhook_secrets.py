@@ -64,6 +64,12 @@ class WebhookSecrets(fleet_case.FleetCase):
         self.node.run(*self.guest, "hook", "set", "lab/z", "--secret", "own", status=None)
         fleet.wait_until(lambda: self.set_secret(os.urandom(4).hex()) or self.deliver(b"own") == ACCEPTED, 60, "lab/z has its secret")
 
+    def test_gateways_without_a_trigger_are_no_webhook(self):
+        self.submit([self.record(forgery.DEFINITION, {2: b"bare", 4: 1, 7: 1, 9: self.number, 21: b"UTC", 31: b"true", 32: fleet.LOGIN.encode(),
+                                                      660: os.urandom(32), 661: b"one", 662: 23999}, 5, 8)])
+        self.node.run("run", "lab/bare", "--wait")
+        self.assertNotIn("lab/bare", str(self.node.status()["problems"]))
+
     @suite.nightly
     def test_requests_for_more_than_the_link_holds_end_no_process(self):
         for key in "ann", "bob":

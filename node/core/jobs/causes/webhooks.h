@@ -128,7 +128,8 @@ struct webhooks {
 };
 
 void webhooks_deinit(struct webhooks *webhooks);
-void webhooks_on_job(struct webhooks *webhooks, const struct job *job); // call before and after a job changes
+// Call before and after the job's definition changes, and when its signer expires or is renewed.
+void webhooks_on_job(struct webhooks *webhooks, const struct job *job);
 // Applies the local policy. While that is invalid, denied ports stay closed.
 void webhooks_on_heartbeat(struct webhooks *webhooks, const struct frame *frame);
 // Rebuilds the endpoints if a job or a permission has changed. Call after every event.

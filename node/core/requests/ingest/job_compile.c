@@ -359,9 +359,12 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, row) = row;
     OWN(job, spec).definition_id = row->active->id.hash;
     OWN(job, spec).signer = table_record_signer(row->active);
-    ingest->sources->completions.is_stale |= job->spec.has_webhook != (definition->webhook.gateways != NULL);
-    OWN(job, spec).has_webhook = definition->webhook.gateways != NULL;
-    webhooks_on_job(&ingest->sources->webhooks, job);
+    // Only such a webhook counts towards its key's triggers, which bound the work of webhooks_refresh().
+    const bool has_webhook = definition_webhook_trigger(definition) && !transient_is_job(job->name);
+    ingest->sources->completions.is_stale |= job->spec.has_webhook != has_webhook;
+    OWN(job, spec).has_webhook = has_webhook;
+    if (is_new)
+        webhooks_on_job(&ingest->sources->webhooks, job);
     OWN(job, spec).has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
     update_dependencies(ingest, job, definition);
     OWN(job, spec).needs_clock = needs_clock(definition);
@@ -448,7 +451,9 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     if (!job)
         return;
     jobs_wake(ingest->jobs, job);
-    webhooks_on_job(&ingest->sources->webhooks, job);
+    if (!row->active || !hash_equal(&job->spec.definition_id, &row->active->id.hash) ||
+        job->spec.is_signer_expired != jobs_is_grant_invalid(ingest, &job->spec.signer))
+        webhooks_on_job(&ingest->sources->webhooks, job);
     inbox_upkeep_on_job(&ingest->sources->deliveries, job);
     keeper_review(&ingest->ledger->contents, name);
     if (job->row && !(row->active && has_schedule(ingest, job, row)))
