@@ -36,13 +36,19 @@ static bool has_unread_input(const struct http_client *client)
     return recv(socket, &(char){0}, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
 }
 
+// Returns true if the client's time to send more has ended at `end_ms`. Each such grace period caps the
+// connections that the port accepts in a second, so a flood ends them all.
+static bool has_had_time(const struct http_client *client, uint64_t end_ms)
+{
+    return uv_now(client->tcp.loop) >= end_ms || (client->http->is_flooded && !http_unsent_size(client));
+}
+
 // Returns true if closing the connection would interrupt no valid request. Until its headers are complete, a
 // request is charged to no share, and so cannot keep others waiting.
 static bool is_idle(const struct http_client *client)
 {
     const bool has_request = client->http->is_draining ? client->has_begun : client->has_head;
-    if (uv_now(client->tcp.loop) <
-            client->idle_ms + (client->is_trusted ? TRUSTED_IDLE_MS : UNTRUSTED_IDLE_MS) ||
+    if (!has_had_time(client, client->idle_ms + (client->is_trusted ? TRUSTED_IDLE_MS : UNTRUSTED_IDLE_MS)) ||
         (client->is_trusted && has_request))
         return false;
     return client->state == HTTP_CLOSING || !has_unread_input(client);
@@ -203,9 +209,9 @@ static struct http_client *find_largest_share(const struct http *http)
 static bool is_slow(const struct http_client *client)
 {
     if (client->is_postponed)
-        return uv_now(client->tcp.loop) >= client->slow_ms;
+        return has_had_time(client, client->slow_ms);
     return client->state == HTTP_READING && client->has_head && !client->is_paused &&
-           uv_now(client->tcp.loop) >= client->slow_ms && !has_unread_input(client);
+           has_had_time(client, client->slow_ms) && !has_unread_input(client);
 }
 
 static bool waits_for_memory(const struct http_client *client)
@@ -238,10 +244,36 @@ static void drop_one_slow_upload(struct http *http)
         http_drop_slow(favoured);
 }
 
+static void drop_oldest_idle(struct http *http)
+{
+    const struct http_client *largest = find_largest_share(http);
+    struct http_client *oldest = NULL;
+    for (struct http_client *client = largest->has_head ? NULL : http->clients; client; client = client->next)
+        if (!client->has_head && (!oldest || client->idle_ms <= oldest->idle_ms) && is_idle(client))
+            oldest = client;
+    if (oldest)
+        http_drop(oldest);
+}
+
+// For a listening socket, Linux reports the length and the limit of its queue in these two fields.
+static bool has_long_queue(const struct http *http)
+{
+    struct tcp_info info;
+    int socket = -1;
+    (void)uv_fileno((const uv_handle_t *)&http->listener, &socket);
+    return getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) == 0 &&
+           info.tcpi_unacked > info.tcpi_sacked / 2;
+}
+
 static void accept_if_room(struct http *http)
 {
+    http->is_flooded =
+        http->refuse_body && http->client_count >= http->client_count_max && has_long_queue(http);
+    if (http->is_flooded)
+        drop_oldest_idle(http);
     if (http->is_shared && http->client_count >= http->client_count_max)
         drop_one_slow_upload(http);
+    http->is_flooded = false;
     if (!http->refuse_body || http->client_count < http->client_count_max)
         accept_client(http);
     else if (uv_timer_get_due_in(&http->sweep) > UNTRUSTED_IDLE_MS)

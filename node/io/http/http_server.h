@@ -76,7 +76,8 @@ struct http {
     void (*refuse_body)(struct http *http, struct http_client *client, const struct http_request *request);
     // Responds to a slow upload that gives way. Required if `is_shared`.
     void (*refuse_slow)(struct http *http, struct http_client *client, const struct http_request *request);
-    bool is_shared; // the port serves several parties, so shares are enforced; may change at any time
+    bool is_shared;  // the port serves several parties, so shares are enforced; may change at any time
+    bool is_flooded; // while room is made: the port is full, and so is half of its listen queue
     uv_tcp_t listener;
     uv_timer_t sweep;
     uv_idle_t idle;              // resumes deferred accepts and pipelined requests

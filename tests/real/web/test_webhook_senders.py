@@ -294,6 +294,31 @@ class Senders(fleet_case.FleetCase):
         # A timeout would leave no record.
         fleet.wait_until(lambda: "HTTP 429" in str(self.node.status()["problems"]), 30, "status reports the dropped uploads")
 
+    def test_held_connections_get_no_grace_in_a_flood(self):
+        self.node.add("form", "--", "true")
+        parts, other = urllib.parse.urlsplit(self.hook("add", "--filter", "0=y")), self.node.run("hook", "add", "form").stdout.strip()
+        self.assertEqual(post(other), ACCEPTED)
+
+        def answers_early(body, count):
+            with contextlib.ExitStack() as links:
+                answers, process = select.poll(), self.node.network_process()
+                os.kill(process, signal.SIGSTOP)
+                try:
+                    for _ in range(900):
+                        link = links.enter_context(socket.create_connection((parts.hostname, parts.port), 60))
+                        link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 2\r\n\r\n{body}".encode())
+                        answers.register(link, select.POLLIN)
+                finally:
+                    os.kill(process, signal.SIGCONT)
+                end = time.monotonic() + 0.9  # a grace period lasts a second or more
+                while len(answered := answers.poll(10)) <= count and time.monotonic() < end:
+                    time.sleep(0.01)
+                is_early = len(answered) > count and time.monotonic() < end
+            self.assertEqual(post(other), ACCEPTED)
+            return is_early
+        for body, count in ("[]", 256), ("", 0):  # the port holds 256 that are answered and stay open, or never finish
+            fleet.wait_until(lambda: answers_early(body, count), 30, f"connections with the body '{body}' give way at once")
+
     def test_a_burst_of_unfinished_uploads_is_not_refused(self):
         self.node.add("form", "--", "true")
         parts, other = urllib.parse.urlsplit(self.hook("add", "--filter", "0=y")), self.node.run("hook", "add", "form").stdout.strip()
