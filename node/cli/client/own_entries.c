@@ -21,7 +21,7 @@ void own_entries_save(const struct trust *trust, const struct bytes *records, si
     for (size_t i = 0; i < count; i++)
         if (!envelope_parse(records[i], &envelope) && envelope.kind == ENVELOPE_AUTHORITY)
             record_batch_add(&batch, records[i]);
-    if (!batch.size || !keystore_exists(trust->keys))
+    if (!batch.size || !trust->keys || !keystore_exists(trust->keys))
         return;
     AUTO_FREE char *path = keystore_path(trust->keys, FILE_NAME);
     SUDO_ENTER_KEYS(path);

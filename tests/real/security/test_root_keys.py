@@ -140,7 +140,7 @@ class RootKeys(Desk):
         self.one.run("key", "grant", "bob", "--namespace", "lab", "--force")
         self.one.stop()
         host.start()
-        self.as_thief(host, "--operator", bob, "add", "planted", "--", "true")
+        self.as_thief(host, "--operator", bob, "add", "planted", *fleet.USER, "--", "true")
         host.run("key", "revoke", "carl", "--force")
         self.assertEqual({row["name"]: row["namespaces"] for row in host.ask("key", "list")}["bob"], ["lab"])
         self.assertEqual(host.ask("key", "revoke", "bob", "--adopt", "--force")["jobs"], [])

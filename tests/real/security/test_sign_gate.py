@@ -626,6 +626,7 @@ class Gate(fleet_case.FleetCase):
         rotate = "key", "rotate", "root", "--head", re.findall(r"\b[0-9a-f]{16}\b", node.run("key", "log").stdout)[-1]
         self.hide("key grant guest --namespace lab")
         self.refused("lacks", *rotate)
+        os.remove(os.path.join(self.fleet.keys, "last-entries"))  # or the revocation would send it again
         node.run("key", "revoke", "bob")  # takes the place of the hidden entry
         self.assertIn("lacks", node.run("key", "log").stderr)
         node.run(*rotate[:3], *self.refused("lacks", *rotate[:3]))
