@@ -327,6 +327,17 @@ static void begin_schedule(struct ingest *ingest, struct job *job, const struct 
     }
 }
 
+static void update_webhook(struct ingest *ingest, struct job *job, const struct definition *definition,
+                           bool is_new)
+{
+    // Only such a webhook counts towards its key's triggers, which bound the work of webhooks_refresh().
+    const bool has_webhook = definition_webhook_trigger(definition) && !transient_is_job(job->name);
+    ingest->sources->completions.is_stale |= job->spec.has_webhook != has_webhook;
+    OWN(job, spec).has_webhook = has_webhook;
+    if (is_new)
+        webhooks_on_job(&ingest->sources->webhooks, job);
+}
+
 static void apply_definition(struct ingest *ingest, struct job *job, struct table_job *row)
 {
     const struct definition *definition = table_definition(&ingest->self->table, row);
@@ -359,12 +370,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, row) = row;
     OWN(job, spec).definition_id = row->active->id.hash;
     OWN(job, spec).signer = table_record_signer(row->active);
-    // Only such a webhook counts towards its key's triggers, which bound the work of webhooks_refresh().
-    const bool has_webhook = definition_webhook_trigger(definition) && !transient_is_job(job->name);
-    ingest->sources->completions.is_stale |= job->spec.has_webhook != has_webhook;
-    OWN(job, spec).has_webhook = has_webhook;
-    if (is_new)
-        webhooks_on_job(&ingest->sources->webhooks, job);
+    update_webhook(ingest, job, definition, is_new);
     OWN(job, spec).has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
     update_dependencies(ingest, job, definition);
     OWN(job, spec).needs_clock = needs_clock(definition);
