@@ -251,8 +251,9 @@ struct effect_query {
     // For EFFECT_QUERY_CHUNK: of the job's files, only those whose hashes are in `ids`, and with the next two
     // what its runs have collected, or their lists
     bool is_for_worker, takes_collected, takes_lists;
-    bool is_any_job;     // for EFFECT_QUERY_CHUNK
-    bool omits_payloads; // for EFFECT_QUERY_CHUNK
+    struct node_id worker; // if `is_for_worker`
+    bool is_any_job;       // for EFFECT_QUERY_CHUNK
+    bool omits_payloads;   // for EFFECT_QUERY_CHUNK
     bool
         skips_digests; // for EFFECT_QUERY_DIGESTS: find only the start of the history, and report it as empty
 };

@@ -75,16 +75,18 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer copy = {0};
     struct effect_extent extent;
+    // A worker's own result may name any hash as collected, also that of an attachment.
     const int outcome = read_copy(
         set->database,
         SELECT_COPY "hash = ?1 AND (?5 OR job = ?2 AND NOT ?4 OR EXISTS (SELECT 1 FROM content_use u "
                     "WHERE u.copy = chunk.copy AND +u.job = ?2 AND (NOT ?6 OR instr(?7, u.hash) OR "
-                    "executor IS NOT NULL AND (?8 OR ?9 AND NOT EXISTS (SELECT 1 FROM item WHERE files = "
+                    "executor IS NOT NULL AND NOT (was_pinned AND executor = ?10) AND (?8 OR ?9 AND NOT "
+                    "EXISTS (SELECT 1 FROM item WHERE files = "
                     "u.hash AND job = ?2)))) OR (SELECT owner FROM content c WHERE c.row = copy) = ?3)",
         SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job), SQL_ID(query->target),
                    SQL_NUMBER(query->omits_payloads), SQL_NUMBER(query->is_any_job),
                    SQL_NUMBER(query->is_for_worker), SQL_BYTES(query->ids),
-                   SQL_NUMBER(query->takes_collected), SQL_NUMBER(query->takes_lists)),
+                   SQL_NUMBER(query->takes_collected), SQL_NUMBER(query->takes_lists), SQL_ID(query->worker)),
         &copy, &extent);
     if (!outcome)
         result_set_emit_list(set, buffer_view(&copy));

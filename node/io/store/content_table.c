@@ -312,7 +312,8 @@ int content_table_pin(struct database *database, const struct effect_write *writ
     static const char age[] = "UPDATE content SET used = ?6 WHERE row IN (SELECT copy FROM" OTHER_PINS ")";
     static const char unpin[] =
         "UPDATE content_use SET is_pinned = 0 WHERE row IN (SELECT row FROM" OTHER_PINS ")";
-    static const char pin[] = "UPDATE content_use SET is_pinned = 1 WHERE" THIS_USE "AND NOT is_pinned";
+    static const char pin[] =
+        "UPDATE content_use SET is_pinned = 1, was_pinned = 1 WHERE" THIS_USE "AND NOT is_pinned";
     // Anyone can store a manifest as content of its own, which has the same hash.
     static const char resize[] =
         "UPDATE content_use SET size = ?3, copy = NULL, is_complete = 0 WHERE" THIS_USE

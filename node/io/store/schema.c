@@ -236,6 +236,9 @@ static const char *const STEPS[] = {
     ("ALTER TABLE audit ADD is_reported INTEGER DEFAULT 0;"),
     // `history` looks up the predecessor of each edit that it lists.
     ("CREATE INDEX audit_subject_arrived ON audit (subject, arrived, key);"),
+    // Whether a version of the job has had the content as its attachment.
+    ("ALTER TABLE content_use ADD was_pinned INTEGER DEFAULT 0; UPDATE content_use SET was_pinned = 1 WHERE "
+     "is_pinned OR executor IS NULL;"),
 };
 
 size_t schema_version(void)

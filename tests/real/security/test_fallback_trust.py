@@ -106,6 +106,22 @@ class FallbackTrust(fleet_case.FleetCase):
                 with contextlib.closing(control.Client(node)) as client:
                     self.assertEqual(client.ask(forgery.encode({1: CONTENT, 2: b"main/app", 800: FETCH, 801: content, 802: size}))[0], status)
 
+    def test_nor_does_it_get_an_attachment_that_its_result_calls_collected(self):
+        kiosk, path = self.fleet.join("kiosk", self.node, "--worker"), pathlib.Path(self.fleet.path("data"))
+        path.write_text("private")
+        self.node.add("app", "--node", "one", "--attach", str(path), "--collect", "out", "--", "true")
+        self.node.stop()
+        (content, size), = store_files.execute(self.node, "SELECT hash, size FROM content_use")
+        store_files.execute(self.node, f"UPDATE content_use SET executor = x'{kiosk.status()['id']}'")  # as if it had named it
+        self.node.start()
+        path.write_text("public")
+        self.node.run("set", "app", "--node", "kiosk", "--attach", str(path), "--shell", "echo >out")
+        self.node.add("down", "--node", "kiosk", "--after", "app", "--upstream-files", "--", "true")
+        self.node.run("run", "app", "--wait")
+        fleet.wait_until(lambda: self.node.ended("down", "ok"), 60, "the worker has both jobs")
+        with contextlib.closing(control.Client(kiosk)) as client:
+            self.assertEqual(client.ask(forgery.encode({1: CONTENT, 2: b"main/app", 800: FETCH, 801: content, 802: size}))[0], MISSING)
+
     def test_a_worker_that_takes_a_list_gets_no_files(self):
         kiosk = self.fleet.join("kiosk", self.node, "--worker")
         self.node.add("plan", "--node", "one", "--collect", "out", "--shell", 'echo >out; printf "ids<<END\\na\\nEND\\n" >>$KATYDID_OUTPUT')

@@ -144,6 +144,7 @@ static struct effect_query limit_query(const struct jobs *jobs, const struct nod
     if (!query.is_for_worker)
         return query;
     own->size = 0;
+    query.worker = *node;
     worker_list_attachments(jobs, node, job, own);
     query.ids = buffer_view(own);
     query.takes_collected = worker_takes(jobs, node, job, WORKER_TAKES_FILES);
