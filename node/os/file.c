@@ -33,6 +33,17 @@ int file_load(const char *path, size_t size_max, struct buffer *out)
     return error;
 }
 
+int file_load_own(const char *path, size_t size_max, struct buffer *out)
+{
+    struct stat status;
+    CLEANUP(file_close_fd) int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NOFOLLOW | O_NONBLOCK);
+    if (file < 0 || fstat(file, &status) != 0)
+        return -errno;
+    return S_ISREG(status.st_mode) && (!status.st_uid || status.st_uid == geteuid())
+               ? file_read(file, size_max, out)
+               : -EPERM;
+}
+
 char *file_read_text(int directory, const char *path, int flags, char *out, size_t size)
 {
     int file = openat(directory, path, O_RDONLY | O_CLOEXEC | O_NOCTTY | flags);

@@ -18,6 +18,9 @@ struct file_dirent {
 // Appends the rest of the file to `out`. Stops without an error once `out` exceeds `size_max`.
 int file_read(int file, size_t size_max, struct buffer *out);
 int file_load(const char *path, size_t size_max, struct buffer *out); // opens `path` and calls file_read
+// The same, but fails unless `path` is a regular file of the caller or root. For files that another user may
+// have planted, where a pipe would also let that user choose the moment.
+int file_load_own(const char *path, size_t size_max, struct buffer *out);
 // These write all of `data` at `offset`, or zeroes to the range [from, to). They return 0 or -errno.
 int file_write_at(int fd, const void *data, size_t size, uint64_t offset) WARN_UNUSED;
 int file_write_zeroes(int fd, uint64_t from, uint64_t to) WARN_UNUSED;

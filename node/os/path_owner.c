@@ -31,15 +31,25 @@ struct walk {
     bool is_descriptor; // the path is a link to an open file, whose target need not be a path
 };
 
-// Returns true if somebody else than root and the walk's user controls the last component. An ordinary user's
-// own group counts as private.
+// Returns true if others can rename entries in the folder. As in cli/files/safe_path.h, root's group and that
+// of `user` count as private.
+static bool is_open(const struct stat *folder, uid_t user)
+{
+    if (folder->st_mode & S_ISVTX || !(folder->st_mode & (S_IWGRP | S_IWOTH)))
+        return false;
+    if (folder->st_mode & S_IWOTH || folder->st_gid == 0)
+        return folder->st_mode & S_IWOTH;
+    const struct passwd *entry = user == geteuid() ? NULL : getpwuid(user);
+    return folder->st_gid != (entry ? entry->pw_gid : getegid());
+}
+
+// Returns true if somebody else than root and the walk's user controls the last component.
 static bool is_stopped(const struct walk *walk)
 {
     const struct stat *status = &walk->status;
-    const mode_t others = walk->user && status->st_gid == getegid() ? S_IWOTH : S_IWGRP | S_IWOTH;
     return (status->st_uid != 0 && status->st_uid != walk->user) ||
            (walk->checks_modes && walk->rest[strspn(walk->rest, "/")] && S_ISDIR(status->st_mode) &&
-            status->st_mode & others && !(status->st_mode & S_ISVTX));
+            is_open(status, walk->user));
 }
 
 // Resolves the symbolic link that ends the path walked so far (`walk->done`). Returns 0 or -errno.
@@ -142,7 +152,8 @@ static int load_owned(const char *path, uid_t owner, size_t size_max, struct buf
 // For a caller that cannot act as `other`: reads that user's file, or one to which no link has led.
 static int load_unprivileged(const char *path, uid_t other, size_t size_max, struct buffer *ret_content)
 {
-    const struct open_how how = {.flags = O_RDONLY | O_CLOEXEC | O_NOCTTY, .resolve = RESOLVE_NO_SYMLINKS};
+    const struct open_how how = {.flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK,
+                                 .resolve = RESOLVE_NO_SYMLINKS};
     struct stat status;
     CLEANUP(file_close_fd) int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
     return fd >= 0 && fstat(fd, &status) == 0 && status.st_nlink == 1

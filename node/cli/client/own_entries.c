@@ -36,7 +36,7 @@ static bool load(const struct trust *trust, struct buffer *batch)
 {
     AUTO_FREE char *path = keystore_path(trust->keys, FILE_NAME);
     SUDO_ENTER_KEYS(path);
-    return file_load(path, SIZE_MAX, batch) == 0;
+    return file_load_own(path, SIZE_MAX, batch) == 0;
 }
 
 int own_entries_catch_up(struct client *client, struct trust *trust)

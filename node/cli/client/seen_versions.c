@@ -55,7 +55,7 @@ static uint64_t mark_of(const uint8_t *entry)
 // Appends the file's entries to `out`. Returns 0 or -errno.
 static int load(const char *path, struct buffer *out)
 {
-    const int error = file_load(path, SIZE_MAX, out);
+    const int error = file_load_own(path, SIZE_MAX, out);
     out->size -= out->size % ENTRY_SIZE;
     return error == -ENOENT ? 0 : error;
 }
@@ -102,6 +102,8 @@ struct seen_versions *seen_open(const char *directory)
 // Reads the file again, because other commands may have raised marks meanwhile. Returns 0 or -errno.
 static int save(struct seen_versions *seen)
 {
+    if (!keystore_exists(seen->directory))
+        return -ENOENT;
     SUDO_ENTER_KEYS(seen->path);
     CLEANUP(file_close_fd) int directory = open(seen->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0)
@@ -179,8 +181,9 @@ static void raise_mark(struct seen_versions *seen, struct hash key, uint64_t mar
     if (seen->raised.size == ENTRY_SIZE || is_removed) {
         file_close_fd(&seen->journal);
         SUDO_ENTER_KEYS(seen->path);
-        seen->journal =
-            open(seen->journal_path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        if (keystore_exists(seen->directory))
+            seen->journal =
+                open(seen->journal_path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     }
     if (seen->journal >= 0) // seen_save() reports a disk that takes no marks
         (void)!write(seen->journal, seen->raised.data + seen->raised.size - ENTRY_SIZE, ENTRY_SIZE);

@@ -129,6 +129,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
 {
     struct keystore_key key = {0};
     *ret_signer = (struct signer){.trust = trust};
+    RETURN_IF_ERROR(keystore_check_owner(trust->keys));
     int status = client->remote ? COMMAND_DONE : load_key(line, trust, &key);
     if (status == COMMAND_DONE)
         status = sign_open_with(client->remote ? &client->remote->key : &key, trust, ret_signer);

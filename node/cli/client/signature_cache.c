@@ -97,7 +97,9 @@ struct signature_cache *signature_cache_open(const char *directory)
     AUTO_FREE char *path = keystore_path(directory, "proven");
     SUDO_ENTER_KEYS(path);
     reserve(cache, 0);
-    cache->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
+    cache->file = !keystore_exists(directory)
+                      ? -1
+                      : open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
     if (cache->file >= 0 && !is_usable(cache->file, &cache->unloaded_count)) {
         close(cache->file);
         cache->file = -1;

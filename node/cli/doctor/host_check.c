@@ -168,8 +168,10 @@ void host_check_directory(struct doctor_context *doctor)
     if (stat(directory, &status) != 0 ||
         path_owner_judge_folder(directory, status.st_uid) != PATH_OWNER_EXPOSED)
         return;
-    report_add(&doctor->report, &(struct report_finding){.kind = "directory"},
-               "another user can replace %s, so this node takes no upgrade", directory);
+    report_add(
+        &doctor->report, &(struct report_finding){.kind = "directory"},
+        "another user can replace %s, and so may divert what the agent writes; the node takes no upgrade",
+        directory);
     report_advise(&doctor->report, REASON_ADVICE_SEE_PATH, arena_text_quote(&doctor->arena, directory));
 }
 

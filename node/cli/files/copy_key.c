@@ -7,6 +7,7 @@
 
 #include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
@@ -62,9 +63,9 @@ struct hash copy_key_for_content(const struct copy_key *key, const struct sessio
     struct hash seed;
     struct hasher hasher;
     clock_entropy(&seed, sizeof seed);
-    if (file_load(path, sizeof seed, &stored) == 0 && stored.size == sizeof seed)
+    if (file_load_own(path, sizeof seed, &stored) == 0 && stored.size == sizeof seed)
         memcpy(&seed, stored.data, sizeof seed);
-    else if (file_make_parents(path, 0700) == 0)
+    else if (file_make_parents(path, 0700) == 0 && keystore_exists(session->trust.keys))
         (void)!file_update_write(&(struct file_update){.directory = AT_FDCWD, .path = path},
                                  bytes_of(&seed, sizeof seed), 0600, (uid_t)-1, (gid_t)-1);
     hasher_start(&hasher, "katydid-files-content-1");

@@ -335,9 +335,14 @@ int safe_path_open_folder(int parent, const char *name)
 
 int safe_path_open_file(const char *text)
 {
+    return safe_path_open_file_with(text, 0);
+}
+
+int safe_path_open_file_with(const char *text, int more_flags)
+{
     CLEANUP(safe_path_close)
     struct safe_path path = {.use = SAFE_PATH_READ, .is_for_user = true, .folder = -1};
-    const int flags = O_RDONLY | O_CLOEXEC | O_NOCTTY;
+    const int flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | more_flags;
     if (strcmp(text, "/dev/stdin") == 0 || text_starts_with(text, "/dev/fd/") ||
         text_starts_with(text, "/proc/self/fd/"))
         return open(text, flags);
@@ -373,6 +378,18 @@ int safe_path_load(const char *text, size_t size_max, struct buffer *out)
 {
     CLEANUP(file_close_fd) int fd = safe_path_open_file(text);
     return fd < 0 ? -errno : file_read(fd, size_max, out);
+}
+
+bool safe_path_is_own_folder(const char *text)
+{
+    CLEANUP(safe_path_close)
+    struct safe_path path = {.use = SAFE_PATH_READ, .is_for_user = true, .folder = -1};
+    struct stat status;
+    struct statfs disk;
+    if (!safe_path_open(&path, text) || strcmp(path.name, ".") != 0 || !inspect(&path, path.folder, &status))
+        return false;
+    return !is_shared(&status) ||
+           (is_trusted(status.st_uid) && fstatfs(path.folder, &disk) == 0 && disk.f_flags & ST_RDONLY);
 }
 
 bool safe_path_has_own_link(int folder, const char *name)

@@ -54,6 +54,7 @@ int safe_path_open_folder(int parent, const char *name) WARN_UNUSED;
 // Opens a file that the user has named, for reading. Returns a descriptor, or -1 and sets errno. Prints why
 // it refuses a link.
 int safe_path_open_file(const char *text) WARN_UNUSED;
+int safe_path_open_file_with(const char *text, int more_flags) WARN_UNUSED; // the same, as with O_NONBLOCK
 int safe_path_load(const char *text, size_t size_max,
                    struct buffer *out) WARN_UNUSED; // the same for file_load()
 // Fails if `path`, which katydid has found in `folder` by itself, may be another user's choice: the folder is
@@ -61,6 +62,9 @@ int safe_path_load(const char *text, size_t size_max,
 // before listing it. Others cannot rename what has passed, unless a folder lacks the sticky bit. Returns a
 // command_status, and prints the error with `remedy`.
 int safe_path_check_found(const char *folder, const char *path, const char *remedy) WARN_UNUSED;
+// Returns true if `text` leads, by no link of another user, to a folder that only this user, root or the
+// caller of sudo can write to.
+bool safe_path_is_own_folder(const char *text);
 // Returns true if only this user, root or the caller of sudo can have made the link `name` in `folder`.
 bool safe_path_has_own_link(int folder, const char *name);
 // For dry runs: returns 0 if this user can add entries to `folder`, or if that is -1; otherwise -errno.

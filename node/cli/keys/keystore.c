@@ -80,8 +80,16 @@ char *keystore_path(const char *directory, const char *file)
 
 bool keystore_exists(const char *directory)
 {
-    struct stat status;
-    return stat(directory, &status) == 0 && S_ISDIR(status.st_mode);
+    return safe_path_is_own_folder(directory);
+}
+
+int keystore_check_owner(const char *directory)
+{
+    if (access(directory, F_OK) != 0 || keystore_exists(directory))
+        return COMMAND_DONE;
+    return print_failure("another user can change the key directory %s, or a link that leads to it; run "
+                         "`chmod 700` on it if it is yours, or choose another with --keys",
+                         directory);
 }
 
 // ---- files ----
@@ -134,7 +142,7 @@ static int read_file(const char *path, char out[KEYSTORE_FILE_SIZE])
 {
     SUDO_ENTER_KEYS(path);
     struct stat status;
-    int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+    int file = safe_path_open_file_with(path, O_NONBLOCK);
     if (file < 0 || fstat(file, &status)) {
         int error = errno;
         if (file >= 0)

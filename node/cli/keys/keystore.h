@@ -77,8 +77,10 @@ int keystore_prepare(const char *directory) WARN_UNUSED;
 // Like keystore_prepare(), for a new fleet. Fails if the directory already holds keys, so that no key is
 // overwritten.
 int keystore_create(const char *directory) WARN_UNUSED;
-// Returns true if the directory exists. Permissions are checked later, when a key is loaded.
+// Returns true if the key directory exists and is the user's own. Nothing is remembered in any other.
 bool keystore_exists(const char *directory);
+// Fails if the directory exists but is not the user's own. Returns a command_status.
+int keystore_check_owner(const char *directory) WARN_UNUSED;
 // Records in the key folder that `add` has explained partitions. Returns false if that was recorded before.
 bool keystore_mark_noted(const char *directory);
 

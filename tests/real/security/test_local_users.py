@@ -305,6 +305,24 @@ class DataDirectory(Case):
             self.assertIn("another user can replace", node.run("init", status=fleet.FAILED).stderr)
         self.assertEqual([os.listdir(path(name)) for name in ("owned", "open", "target")], [[], [], []])
 
+    def test_the_agent_takes_no_token_or_guest_from_another_users_pipe(self):
+        node = self.fleet.node("one")
+        os.makedirs(os.path.join(node.directory, "runner"))
+        for name in "enrolment", "guest":
+            os.mkfifo(os.path.join(node.directory, "runner", name))
+        os.chown(node.directory, 65534, 65534)
+        self.assertIn("owned by uid 65534", node.run("agent", status=fleet.FAILED, timeout=20).stderr)
+
+    def test_another_user_chooses_no_key_and_no_key_directory(self):
+        node, key = self.fleet.first_node(), os.path.join(self.fleet.keys, "operator.key")
+        os.mkdir(home := self.fleet.path("home"))
+        os.symlink(key, link := os.path.join(home, "ci.key"))
+        for path in home, link:
+            os.lchown(path, 65534, 65534)
+        for options in ("--operator", link), ("--operator", key, "--keys", home):
+            self.assertIn("another user", node.run(*options, "add", "job", *fleet.USER, "--", "true", status=fleet.FAILED).stderr)
+        self.assertEqual(os.listdir(home), ["ci.key"])
+
     def test_a_new_identity_erases_nothing_behind_a_planted_link(self):
         one, two = self.fleet.first_node(), self.fleet.node("two")
         two.run("join", "-", "--name", "two", stdin=one.run("invite").stdout.split()[-1])

@@ -2,7 +2,6 @@
 // same program with CHILD_ARGUMENT as its first argument.
 #include "node/cli/commands/fleet/agent.h"
 
-#include <fcntl.h>
 #include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -287,9 +286,11 @@ int agent_check_options(const struct command_line *line)
 
 static uid_t read_guest(const char *directory)
 {
-    char text[NUMBER_SIZE];
+    CLEANUP(buffer_deinit) struct buffer text = {0};
     AUTO_FREE char *path = print_new("%s/" AGENT_DIR_GUEST, directory);
-    return (uid_t)strtoul(file_read_text(AT_FDCWD, path, O_NOFOLLOW, text, sizeof text), NULL, 10);
+    (void)file_load_own(path, NUMBER_SIZE, &text);
+    buffer_add_u8(&text, 0);
+    return (uid_t)strtoul((const char *)text.data, NULL, 10);
 }
 
 int commands_agent(const struct command_line *line)

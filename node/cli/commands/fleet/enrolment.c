@@ -18,6 +18,7 @@
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "node/os/process_log.h"
 #include "node/os/socket_address.h"
 #include "node/runner/disk/agent_dir.h"
@@ -32,6 +33,13 @@ static bool has_file(const char *directory, const char *name)
 {
     AUTO_FREE char *path = print_new("%s/%s", directory, name);
     return file_exists(AT_FDCWD, path);
+}
+
+// The files here are opened by their paths, and the token says which fleet may run commands. So none is read
+// or written in a directory that another user can replace.
+static bool is_safe(const char *directory)
+{
+    return path_owner_judge_folder(directory, geteuid()) == PATH_OWNER_SAFE;
 }
 
 static int put_file(const char *directory, const char *name, struct bytes content, mode_t mode)
@@ -57,6 +65,8 @@ int enrolment_save(const struct command_line *line, const char *directory)
     struct token token;
     struct agent_dir dir;
     RETURN_IF_ERROR(enrolment_check_options(line));
+    if (path_owner_judge_folder(directory, geteuid()) == PATH_OWNER_EXPOSED)
+        return print_failure(AGENT_DIR_EXPOSED_FORMAT, directory);
     if (has_file(directory, "net/keys"))
         return print_failure("%s has the keys of a node, which all copies of an image would share; remove "
                              "that directory, or join this one machine with `katydid join - --service`",
@@ -77,6 +87,8 @@ int enrolment_save(const struct command_line *line, const char *directory)
 
 void enrolment_erase(const char *directory)
 {
+    if (!is_safe(directory))
+        return;
     AUTO_FREE char *path = print_new("%s/" AGENT_DIR_ENROLMENT, directory);
     AUTO_FREE char *waiting = print_new("%s/" AGENT_DIR_WAITING, directory);
     int file = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
@@ -160,7 +172,7 @@ static void attempt_in_child(const struct command_line *options, const char *dir
 
 static bool has_token(const struct command_line *line, const char *directory)
 {
-    return command_line_has(line, "join") || has_file(directory, AGENT_DIR_ENROLMENT);
+    return command_line_has(line, "join") || (is_safe(directory) && has_file(directory, AGENT_DIR_ENROLMENT));
 }
 
 static void stop_waiting(int number)
@@ -186,7 +198,7 @@ void enrolment_complete(const struct command_line *line, const char *directory)
         }
         if (strcmp(message, reported) != 0) {
             process_log(EFFECT_WARNING, "waiting to join a fleet, and retrying: %s", message);
-            if (has_file(directory, "."))
+            if (is_safe(directory))
                 (void)put_file(directory, AGENT_DIR_WAITING, bytes_of_text(message), 0644);
             memcpy(reported, message, sizeof reported);
         }

@@ -176,27 +176,32 @@ int commands_drain(const struct command_line *line)
 // ---- leave ----
 
 // Erases a data directory. Removes only entries that an agent creates, so a wrong --dir destroys nothing
-// else. The path must be one that no other user can lead elsewhere.
-static int erase(const char *directory)
+// else. `directory` is the path of `descriptor`.
+static int erase(int descriptor, const char *directory)
 {
     static const char *const ENTRIES[] = {"net", "runner",  "scripts", "files",
                                           "bin", "control", "pin",     "lock"};
-    if (path_owner_judge_folder(directory, geteuid()) != PATH_OWNER_SAFE)
-        return print_failure(
-            "%s was not erased, because another user can replace it; check it, then remove it by hand",
-            directory);
-    int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
     overlay_unmount_all(descriptor, "files"); // after a crash
-    for (size_t i = 0; i < COUNT_OF(ENTRIES) && !error; i++) {
-        error = file_remove_tree(descriptor, ENTRIES[i]);
+    for (size_t i = 0; i < COUNT_OF(ENTRIES); i++) {
+        const int error = file_remove_tree(descriptor, ENTRIES[i]);
         if (error)
-            print_notice("%s/%s: %s", directory, ENTRIES[i], strerror(-error));
+            return print_failure("some files in %s could not be erased: %s: %s", directory, ENTRIES[i],
+                                 strerror(-error));
     }
-    file_close_fd(&descriptor);
-    if (error)
-        return print_failure("some files in %s could not be erased", directory);
     rmdir(directory); // fails harmlessly if other files remain
     return COMMAND_DONE;
+}
+
+// The same for what may be left of a data directory, unless another user may have led the path elsewhere.
+static void erase_remains(const char *directory)
+{
+    const enum path_owner_verdict verdict = path_owner_judge_folder(directory, geteuid());
+    CLEANUP(file_close_fd)
+    int descriptor = verdict == PATH_OWNER_SAFE ? open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (descriptor >= 0)
+        (void)!erase(descriptor, directory);
+    else if (verdict != PATH_OWNER_MISSING)
+        print_notice("%s was not erased: it cannot be opened, or another user can replace it", directory);
 }
 
 // Waits for the agent to exit and release its lock, checks that it recorded leaving the fleet, and erases the
@@ -212,7 +217,7 @@ static int wait_for_exit(const char *directory, bool is_erased)
             status = print_failure("the agent died before it recorded that this node left; start it and run "
                                    "`katydid leave` again");
         else if (outcome == 0)
-            status = is_erased ? erase(directory) : COMMAND_DONE;
+            status = is_erased ? erase(dir.directory, directory) : COMMAND_DONE;
         else if (is_erased && (outcome != AGENT_DIR_LOCKED || is_late))
             status = print_failure("this node left the fleet, but its directory was not erased: %s", dir.why);
         agent_dir_close(&dir);
@@ -294,8 +299,7 @@ static char *move_aside(const char *directory)
     while (size > 1 && directory[size - 1] == '/')
         size--;
     char *former = print_new("%.*s.former", (int)size, directory);
-    if (access(former, F_OK) == 0)
-        (void)!erase(former); // Remove an old DIR.former, which an interrupted command must have left behind.
+    erase_remains(former); // of an interrupted command
     if (rename(directory, former) == 0)
         return former;
     free(former);
@@ -322,9 +326,11 @@ int leave_clear_dir(const struct command_line *line, const char *directory, char
     if (!agent_dir_may_create(directory))
         return print_failure(AGENT_DIR_EXPOSED_FORMAT, directory);
     int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
-    *ret_former = outcome == 0 ? move_aside(directory) : NULL;
+    *ret_former = outcome == 0 && path_owner_judge_folder(directory, geteuid()) == PATH_OWNER_SAFE
+                      ? move_aside(directory)
+                      : NULL;
     if (outcome == 0 && !*ret_former)
-        status = erase(directory);
+        status = erase(dir.directory, directory);
     agent_dir_close(&dir);
     if (outcome != AGENT_DIR_LOCKED)
         return status;
@@ -340,11 +346,10 @@ int leave_clear_dir(const struct command_line *line, const char *directory, char
 void leave_finish(const char *directory, const char *former, bool is_replaced)
 {
     if (is_replaced) {
-        (void)!erase(former);
+        erase_remains(former);
         return;
     }
-    if (access(directory, F_OK) == 0)
-        (void)!erase(directory);
+    erase_remains(directory);
     if (rename(former, directory) == 0)
         print_notice("the previous node in %s is unchanged", directory);
     else

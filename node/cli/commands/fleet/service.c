@@ -355,6 +355,8 @@ static int start(struct service *service)
 
 static int install(struct service *service)
 {
+    if (!agent_dir_may_create(service->directory))
+        return print_failure(AGENT_DIR_EXPOSED_FORMAT, service->directory);
     RETURN_IF_ERROR(check_same_node(service));
     RETURN_IF_ERROR(check_no_manual_agent(service));
     RETURN_IF_ERROR(make_user());
