@@ -81,6 +81,16 @@ bool root_keys_is_rival(const struct authority_log *log, const struct authority_
     return !log->genesis.is_ranked && is_among(log, NULL, &entry->signer);
 }
 
+// A host can withhold a checkpoint until the owner has signed another with the same number.
+static bool loses_to(const struct authority_log_entry *entry, const struct authority_log_entry *rival)
+{
+    if (entry->number != rival->number)
+        return entry->number < rival->number;
+    if (entry->entry.checkpoint.at_ms != rival->entry.checkpoint.at_ms)
+        return entry->entry.checkpoint.at_ms < rival->entry.checkpoint.at_ms;
+    return memcmp(&entry->id, &rival->id, HASH_SIZE) < 0;
+}
+
 // `before` holds the keys as of the checkpoint's parent, or is NULL.
 static int admit_checkpoint(const struct authority_log *log, const struct root_keys *before,
                             struct authority_log_entry *entry)
@@ -91,8 +101,7 @@ static int admit_checkpoint(const struct authority_log *log, const struct root_k
     if (root_keys_in_force(log) && !is_by_recovery_key(log, entry))
         return AUTHORITY_LOG_VOID;
     entry->checkpoint = entry;
-    entry->is_void = rival && (entry->number == rival->number ? memcmp(&entry->id, &rival->id, HASH_SIZE) < 0
-                                                              : entry->number < rival->number);
+    entry->is_void = rival && loses_to(entry, rival);
     // The log is replayed in ascending order, in which a loser that replaces its signer would bar the winner.
     const bool bars =
         entry->is_void && !public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery);
@@ -229,22 +238,16 @@ void root_keys_send_all(const struct authority_log *log, void (*send)(void *cont
 
 // --- void entries that nobody has reviewed ---
 
-static bool names_as_void(const struct authority_log_entry *checkpoint,
-                          const struct authority_log_entry *entry)
-{
-    for (size_t i = 0; i < checkpoint->entry.checkpoint.voided_count; i++)
-        if (memcmp(&checkpoint->entry.checkpoint.voided[i], &entry->id, sizeof(struct record_prefix)) == 0)
-            return true;
-    return false;
-}
-
 static bool is_listed(const struct authority_log *log, const struct authority_log_entry *entry)
 {
-    for (const struct authority_log_entry *at = log->checkpoint; at; at = checkpoint_before(at))
-        if (names_as_void(at, entry) ||
-            (at->entry.checkpoint.voided_count == LIMIT_AUTHORITY_VOIDED_COUNT_MAX &&
-             entry->number < at->number))
+    for (const struct authority_log_entry *at = log->checkpoint; at; at = checkpoint_before(at)) {
+        const size_t count = at->entry.checkpoint.voided_count;
+        if (count == LIMIT_AUTHORITY_VOIDED_COUNT_MAX && entry->number < at->number)
             return true;
+        for (size_t i = 0; i < count; i++)
+            if (memcmp(&at->entry.checkpoint.voided[i], &entry->id, sizeof(struct record_prefix)) == 0)
+                return true;
+    }
     return false;
 }
 
@@ -255,18 +258,10 @@ bool root_keys_is_unreviewed(const struct authority_log *log, const struct autho
 
 uint64_t root_keys_find_undoing(const struct authority_log *log, uint64_t number)
 {
-    const struct authority_log_entry *next = NULL, *before = log->checkpoint;
-    for (; before && before->number > number; before = checkpoint_before(before))
-        next = before;
-    for (size_t i = authority_log_index_of(log, before ? before->number : 0);
-         next && i < log->entry_count && log->entries[i]->number < next->number; i++) {
-        const struct authority_log_entry *entry = log->entries[i];
-        // The start of a long void branch may not be listed, or not even stored.
-        if (entry->is_void && names_as_void(next, entry))
-            return number >= entry->number || !next->previous || number > next->previous->number
-                       ? next->number
-                       : 0;
-    }
+    for (const struct authority_log_entry *at = log->checkpoint; at && at->number > number;
+         at = checkpoint_before(at))
+        if (at->entry.checkpoint.undone_from && number >= at->entry.checkpoint.undone_from)
+            return at->number;
     return 0;
 }
 

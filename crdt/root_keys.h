@@ -2,7 +2,8 @@
 //
 // The root key signs the daily entries. The recovery key may sign those too, and it alone signs checkpoints.
 // A checkpoint names both keys anew, and its parent is the last entry that it accepts. Every entry that is
-// neither an ancestor nor a descendant of the highest checkpoint is void, whenever it arrives.
+// neither an ancestor nor a descendant of the highest checkpoint is void, whenever it arrives. Of two with
+// the same number, the one that was signed later is higher.
 //
 // Each checkpoint opens a term: its number is a multiple of LIMIT_AUTHORITY_TERM_SPAN. So the head's number
 // grows even when a longer branch becomes void, and a thief who fills one term does not fill the next.
@@ -27,8 +28,8 @@ uint64_t root_keys_next_term(const struct authority_log *log);
 // Returns true if the entry is void, and no checkpoint of the active chain says that its signer knew of it.
 bool root_keys_is_unreviewed(const struct authority_log *log, const struct authority_log_entry *entry);
 // If an entry that is now void may have been in force when a record with this authority number was signed,
-// returns the number of the checkpoint that has voided it, and otherwise 0. Entries that the checkpoint's
-// signer did not know of do not count, because a replaced key can go on signing them.
+// returns the number of the checkpoint that has voided it, and otherwise 0. The checkpoint says
+// that itself, because nodes need not have the void entries.
 uint64_t root_keys_find_undoing(const struct authority_log *log, uint64_t number);
 // Returns a void entry of the last term that has so many that further ones may have been dropped, or NULL.
 const struct authority_log_entry *root_keys_find_gap(const struct authority_log *log);

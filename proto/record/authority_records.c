@@ -87,6 +87,7 @@ static const struct codec_field CHECKPOINT_FIELDS[] = {
     CODEC_NUMBER(3, struct authority_entry, checkpoint.at_ms, 0, LIMIT_WALL_MS_MAX),
     CODEC_IDS(4, struct authority_entry, checkpoint.voided, checkpoint.voided_count,
               LIMIT_AUTHORITY_VOIDED_COUNT_MAX),
+    CODEC_NUMBER(5, struct authority_entry, checkpoint.undone_from, 0, INT32_MAX),
 };
 static const struct codec_record CHANGES[] = {
     [AUTHORITY_OPERATOR] = {AUTHORITY_RECORD(OPERATOR_FIELDS, struct authority_entry, operator)},

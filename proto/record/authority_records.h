@@ -104,7 +104,8 @@ struct authority_entry {  // envelope kind 0x02, signed by a root key
     } setting;
     struct { // AUTHORITY_CHECKPOINT
         struct root_keys keys;
-        int64_t at_ms; // signer's wall time, for display only
+        int64_t at_ms;        // signer's wall time; the later of two checkpoints with the same number wins
+        uint64_t undone_from; // the lowest number that an entry may have had that this makes void, or 0
         // The void entries that the signer knew of, which `status` need not report. A full list stands for
         // all.
         const struct record_prefix *voided;

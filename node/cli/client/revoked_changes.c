@@ -154,7 +154,7 @@ bool revoked_changes_exist(const struct authority_log *log)
     for (size_t i = 0; i < log->operator_count; i++)
         if (log->operators[i].is_revoked)
             return true;
-    return log->checkpoint && log->entry_count > log->chain_count;
+    return log->checkpoint != NULL;
 }
 
 bool revoked_changes_affect_selection(const struct revoked_changes *changes,

@@ -35,7 +35,7 @@ bool revoked_changes_affect_selection(const struct revoked_changes *changes,
 // Returns root_keys_find_undoing() for a record that copies a node's state: an edit, or the invite of a
 // replacement. Returns 0 for any other.
 uint64_t revoked_changes_find_undoing(const struct authority_log *log, const struct directory_record *record);
-bool revoked_changes_exist(const struct authority_log *log); // false if no key is revoked and no entry void
+bool revoked_changes_exist(const struct authority_log *log); // false if no key is revoked or replaced
 // Fails if one-off work would go to a node because of such changes, or would send files, input or variables
 // to a node that such a key has invited. Returns a command_status and prints errors to stderr.
 int revoked_changes_check_work(struct session *session, const struct definition *work) WARN_UNUSED;

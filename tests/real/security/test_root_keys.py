@@ -1,10 +1,12 @@
 # test_root_keys.py - runs the procedures of docs/guides/root-keys.md against a thief with a copy of the key.
+import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
 import time
 
+import control
 import fleet
 import fleet_case
 import needs
@@ -105,6 +107,56 @@ class RootKeys(Desk):
             self.assertIn("--yes", self.one.run("secret", "set", name, "--node", name, stdin="value", status=fleet.FAILED).stderr)
         self.one.run("role", "kiosk", "peer")
         self.one.run("secret", "set", "kiosk", "--node", "kiosk", stdin="value")
+
+    def withhold(self, *words):
+        """Runs a command whose records the host refuses and keeps. Returns the request that hands in the last."""
+        held = []
+
+        def refuse(request):
+            if request[1] != control.PUT_RECORDS:
+                return None
+            held.append(control.field(1, control.PUT_RECORDS) + control.field(4, request[4]))
+            refusal = control.field(17, control.field(2, 3) + control.field(3, b"busy"))
+            return [control.field(1, 5) + refusal, control.field(1, 1) + control.field(2, 1) + control.field(3, 1)]
+        with control.proxy(self.one, refuse):
+            self.one.run(*words, status=fleet.FAILED)
+        return held[-1]
+
+    def hand_in(self, request):
+        with contextlib.closing(control.Client(self.one)) as client:
+            client.ask(request)
+
+    def test_a_withheld_rotation_loses_to_the_next(self):
+        rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.head(), *ACCEPT
+        held = [self.withhold("--keys", self.fleet.path(f"laptop{number}"), *rotate, "--out", self.fleet.path("new.key")) for number in range(12)]
+        self.one.run(*rotate)
+        self.one.operator("anna")
+        for request in held:  # by their ids alone, one would almost surely win
+            self.hand_in(request)
+        self.assertIn("anna", self.states())
+
+    def test_so_do_two_in_a_row(self):
+        rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.head(), *ACCEPT
+        self.withhold(*rotate)
+        self.assertEqual(self.one.ask(*rotate)["entries"][-1]["number"], 200000)
+
+    def test_a_withheld_revocation_is_sent_again_and_forks_nothing(self):
+        self.one.operator("carl")
+        held = self.withhold("key", "revoke", "carl")
+        self.one.run("key", "revoke", "karl", status=fleet.NOT_FOUND)
+        self.assertEqual(self.states()["carl"], "valid")
+        self.one.run("key", "revoke", "carl")
+        self.hand_in(held)
+        self.assertEqual({row["state"] for row in self.one.ask("key", "log")}, {"valid"})
+
+    def test_a_peer_without_the_void_entries_doubts_the_thiefs_node_too(self):
+        two, entry = self.fleet.join("two", self.one, start=False), self.head()
+        self.fleet.node("evil").run("join", "-", "--name", "evil", stdin=self.as_thief(self.one, *self.grant_thief(self.one), "invite").stdout)
+        self.one.run("drain", "evil", status=None)
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
+        self.await_recovery_of(self.one)
+        two.start()
+        fleet.wait_until(lambda: "new node evil" in two.run("secret", "set", "pw", "--all", stdin="value", status=None).stderr, 60, "two asks")
 
     def put_decoy(self, name):
         """Lets the thief replace an operator's key with one of their own. Returns the entry before that."""

@@ -167,11 +167,14 @@ static int list(const struct command_line *line)
     return COMMAND_DONE;
 }
 
+static bool is_like_id(const char *name) // as `key list` shows it
+{
+    return strlen(name) >= 8 && !name[strspn(name, "0123456789abcdef")];
+}
+
 bool key_name_is_allowed(const char *name)
 {
-    const bool is_like_id =
-        strlen(name) >= 8 && !name[strspn(name, "0123456789abcdef")]; // as `key list` shows
-    return name_is_valid(bytes_of_text(name)) && !is_like_id && !name_glob("*.request", name) &&
+    return name_is_valid(bytes_of_text(name)) && !is_like_id(name) && !name_glob("*.request", name) &&
            !name_is_listed(name, KEY_ROOT_NAME ",recovery-key");
 }
 
@@ -190,7 +193,9 @@ int key_find_operator(const struct trust *trust, const char *text, const struct 
             id_count++;
         }
     }
-    if (valid_count > 1)
+    if (id_count && is_like_id(text)) // the thief of a root key can give a key another's id as its name
+        named = NULL;
+    if (named && valid_count > 1)
         return print_failure("several keys are called %s, which a thief of the root key can cause; see "
                              "`katydid key log`, and give an id",
                              text);
@@ -225,7 +230,8 @@ int key_root_open(const struct command_line *line, const struct trust *trust, bo
             trust->keys);
     const struct authority_log_head head = authority_log_get_head(&trust->log);
     if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
-        print_notice("warning: the agent lacks the last change that you signed with the root key");
+        print_notice("warning: the agent lacks the last change that you signed with the root key; if that "
+                     "arrives later, it may undo this one");
         if (!may_fork && !gate_ask("sign without it?"))
             return print_failure("nothing was signed; use a node that has that change, or confirm at a "
                                  "terminal if it is lost");

@@ -27,8 +27,9 @@ int key_replace(const struct command_line *line, bool is_recovery);
 // Returns true if a new operator may have this name: no command would take it for a root key, a key id or the
 // file of a request.
 bool key_name_is_allowed(const char *name);
-// Finds an operator by name, preferring one that is not revoked, or else by an id prefix. The result is NULL
-// if there is no match. Returns a command_status, and fails with a message if there are several.
+// Finds an operator by name, preferring one that is not revoked, or by an id prefix, which wins from 8 digits
+// on. The result is NULL if there is no match. Returns a command_status, and fails with a message if there
+// are several.
 int key_find_operator(const struct trust *trust, const char *text,
                       const struct authority_log_operator **ret) WARN_UNUSED;
 

@@ -521,8 +521,9 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
                      print_hex(&namesake->id, sizeof namesake->id).text);
     if (names_root && root_keys_in_force(&session->trust.log))
         return key_replace(line, false);
-    RETURN_IF_ERROR(own_entries_catch_up(&session->client, &session->trust));
     RETURN_IF_ERROR(select_key(line, revoking));
+    if (!revoking->is_root)
+        RETURN_IF_ERROR(own_entries_catch_up(&session->client, &session->trust));
     RETURN_IF_ERROR(revocation_select_restored(line, true, session, &revoking->revocation));
     RETURN_IF_ERROR(revocation_select_restored(line, false, session, &revoking->revocation));
     // A second revocation narrows the list of the first.

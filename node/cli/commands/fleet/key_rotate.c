@@ -172,6 +172,7 @@ struct rotation {
     char *signer_path, *path;
     char *pending_path; // holds the successor until the fleet has accepted it
     const struct authority_log_entry *accepted;
+    uint64_t term;          // the number of the new checkpoint
     uint64_t review_number; // the first entry that the user has to review
     bool has_other_branch;  // before the checkpoint: the log has a fork, or `accepted` is void
     bool drops_root;        // the root key in force is revoked without a successor
@@ -343,6 +344,9 @@ static void survey_operators(const struct command_line *line, struct rotation *r
             buffer_add(&rotation->revoked, &id, sizeof id);
         if (entry == ancestor) {
             ancestor = ancestor->previous;
+            if (!entry->is_void && entry->entry.change == AUTHORITY_OPERATOR &&
+                !authority_log_is_active(&trust->log, entry))
+                buffer_add(&rotation->disturbed, &id, sizeof id); // by a fork
         } else if (is_kept(line, entry) || (!entry->is_void && is_own(trust, entry))) {
             const struct authority_log_entry *grant = has_list(entry) ? find_grant(entry, entry) : NULL;
             if (grant && !json_object_get(rotation->changed_names, grant->entry.operator_.name))
@@ -429,6 +433,12 @@ static int sign_kept(const struct command_line *line, struct rotation *rotation)
     return COMMAND_DONE;
 }
 
+static struct hash key_of_term(const struct authority_log *log)
+{
+    return seen_key(SEEN_TERM, "", print_hex(&log->fleet, HASH_SIZE).text);
+}
+
+// The checkpoint outranks all that the user has sent, because a host may have refused and kept one.
 static void sign_checkpoint(struct rotation *rotation)
 {
     const struct authority_log *log = &rotation->session.trust.log;
@@ -448,13 +458,21 @@ static void sign_checkpoint(struct rotation *rotation)
         keystore_wipe(&unkept);
     }
     const struct authority_log_entry *ancestor = rotation->accepted;
+    const uint64_t settled_number = ancestor->checkpoint ? ancestor->checkpoint->number : 0;
+    entry.checkpoint.undone_from = ancestor->number + 1;
     for (size_t i = log->entry_count; i-- > 0;) {
-        if (log->entries[i] == ancestor)
+        if (log->entries[i] == ancestor) {
             ancestor = ancestor->previous;
-        else if (entry.checkpoint.voided_count < COUNT_OF(voided))
+            continue;
+        }
+        if (entry.checkpoint.voided_count < COUNT_OF(voided))
             memcpy(&voided[entry.checkpoint.voided_count++], &log->entries[i]->id, sizeof *voided);
+        if (log->entries[i]->number > settled_number)
+            entry.checkpoint.undone_from = MIN_OF(entry.checkpoint.undone_from, log->entries[i]->number);
     }
-    rotation->signer.number = root_keys_next_term(log) - 1;
+    const uint64_t sent = seen_get(rotation->session.trust.seen, key_of_term(log));
+    rotation->term = MAX_OF(root_keys_next_term(log), sent + LIMIT_AUTHORITY_TERM_SPAN);
+    rotation->signer.number = rotation->term - 1;
     key_root_sign(&rotation->signer, &entry, session_add(&rotation->session));
 }
 
@@ -598,11 +616,10 @@ static void warn_of_edited_nodes(const struct session *session)
             continue;
         const bool is_worker =
             copy->kind == ENVELOPE_NODE ? copy->body.node.is_worker : copy->body.invite.is_worker;
-        print_notice(
-            "warning: the %s %s was labelled, drained, replaced or given a role under the void entries, so "
-            "it keeps the membership, role and labels that it had then, even from the thief; check `katydid "
-            "members --all`, then `katydid expel %s` it, or accept it with `katydid role`",
-            is_worker ? "worker" : "peer", node->name, print_hex(&node->id, 4).text);
+        print_notice("warning: the %s %s was labelled, drained, replaced or given a role under the void "
+                     "entries, so it keeps the membership, role and labels that it had then, even from the "
+                     "thief; `katydid expel %s` if it is not yours, or accept it with `katydid role`",
+                     is_worker ? "worker" : "peer", node->name, print_hex(&node->id, 4).text);
     }
 }
 
@@ -633,6 +650,7 @@ int key_replace(const struct command_line *line, bool is_recovery)
                                                 .setting = {AUTHORITY_MIN_VERSION, VERSION_DEFAULT_MINIMUM}},
                       session_add(session));
     sign_expiries(&rotation);
+    seen_raise_number(session->trust.seen, key_of_term(log), rotation.term);
     const int status = session_put(session);
     if (status != COMMAND_DONE) {
         print_notice("the new key is in %s; keep it until `katydid key log` shows whether it is in force",

@@ -9,6 +9,7 @@
 #include "crdt/voter_list.h"
 #include "node/cli/client/backup_inventory.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/fleet/service.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -208,6 +209,15 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
     record.node_key = agent_keys_node_key(&restoring->node);
     record.runner_key = node_setup_generate_runner_key(&restoring->runner_key);
     record.serial = 1;
+    struct revoked_changes changes;
+    if (former && !own->count) { // the new record would make a thief's labels the user's own
+        revoked_changes_find(session, former, &changes);
+        if (changes.without.labels.count < record.labels.count)
+            print_notice("%s does not get the labels that a revoked key gave it; add those that you want "
+                         "with `katydid label`",
+                         restoring->name);
+        record.labels = changes.without.labels;
+    }
     record.labels = own->count ? *own : record.labels;
     memcpy(record.name, restoring->name, sizeof record.name);
     clock_entropy(record.salt, sizeof record.salt);
