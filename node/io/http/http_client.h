@@ -36,6 +36,7 @@ struct http_client {
     uint64_t idle_ms;     // time of the accept or of the last response
     uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING
     uint64_t slow_ms;     // time from which its upload counts as slow
+    uint64_t earned_ms;   // the same in a flood, which leaves it only the time that its bytes have earned
     uint64_t paused_ms;   // start of its last pause
     uint64_t progress_ms; // last time the client accepted output or had none pending
     size_t queued_size;   // size of libuv's write queue at the last check for stalled clients

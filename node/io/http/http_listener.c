@@ -37,10 +37,12 @@ static bool has_unread_input(const struct http_client *client)
 }
 
 // Returns true if the client's time to send more has ended at `end_ms`. Each such grace period caps the
-// connections that the port accepts in a second, so a flood ends them all.
+// connections that the port accepts in a second, so a flood ends them all, except what an upload has earned.
 static bool has_had_time(const struct http_client *client, uint64_t end_ms)
 {
-    return uv_now(client->tcp.loop) >= end_ms || (client->http->is_flooded && !http_unsent_size(client));
+    if (client->http->is_flooded && !http_unsent_size(client))
+        end_ms = client->has_head ? client->earned_ms : 0;
+    return uv_now(client->tcp.loop) >= end_ms;
 }
 
 // Returns true if closing the connection would interrupt no valid request. Until its headers are complete, a

@@ -353,6 +353,7 @@ void http_drop_slow(struct http_client *client)
 static void credit_upload(struct http_client *client, uint64_t earned_ms)
 {
     client->slow_ms = MIN_OF(client->slow_ms + earned_ms, now_ms(client) + SLOW_LAG_MS);
+    client->earned_ms = MIN_OF(client->earned_ms + earned_ms, client->slow_ms);
 }
 
 // Returns true if the body may grow by `size` bytes. Otherwise it refuses the request.
@@ -403,6 +404,7 @@ static int on_head(llhttp_t *parser)
     const bool takes_chunks = client->http->refuse_body && coding && strcasecmp(coding, "chunked") == 0;
     client->has_head = true;
     client->slow_ms = now_ms(client) + SLOW_LAG_MS;
+    client->earned_ms = now_ms(client);
     if (!request.host || !request.origin || !request.authorization)
         http_refuse(client, 400, "duplicate Host, Origin or Authorization header");
     else if (!takes_chunks && (!coding || coding[0] || parser->flags & F_CHUNKED))

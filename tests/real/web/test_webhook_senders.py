@@ -319,6 +319,24 @@ class Senders(fleet_case.FleetCase):
         for body, count in ("[]", 256), ("", 0):  # the port holds 256 that are answered and stay open, or never finish
             fleet.wait_until(lambda: answers_early(body, count), 30, f"connections with the body '{body}' give way at once")
 
+    def test_uploads_keep_the_time_that_they_have_earned_in_a_flood(self):
+        self.node.add("form", "--", "true")
+        parts, _ = urllib.parse.urlsplit(self.hook("add", "--filter", "0=y")), self.node.run("hook", "add", "form")
+
+        def answers():
+            with contextlib.ExitStack() as stack:
+                links = [stack.enter_context(socket.create_connection((parts.hostname, parts.port), 60)) for _ in range(900)]
+                for link in links:
+                    link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 28002\r\n\r\n[".encode() + b" " * 28000)
+                time.sleep(0.05)
+                try:
+                    for link in links:
+                        link.sendall(b"]")
+                    return {link.recv(12) for link in links}
+                except ConnectionError:
+                    return None
+        fleet.wait_until(lambda: answers() == {b"HTTP/1.1 200"}, 30, "a burst that is fast enough loses no upload")
+
     def test_a_burst_of_unfinished_uploads_is_not_refused(self):
         self.node.add("form", "--", "true")
         parts, other = urllib.parse.urlsplit(self.hook("add", "--filter", "0=y")), self.node.run("hook", "add", "form").stdout.strip()
