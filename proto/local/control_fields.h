@@ -82,6 +82,7 @@
     FIELD(60, BOOL, without_jobs, NULL) /* CONTROL_METRICS; CONTROL_STATUS: no job counts or problems */ \
     FIELD(465, BOOL, with_spent, NULL) /* CONTROL_INVITES: all without a final revocation, even used ones */ \
     FIELD(466, BOOL, without_nodes, NULL) /* CONTROL_AUTHORITY: no node records */ \
+    FIELD(469, BOOL, omits_deleted, NULL) /* CONTROL_SECRETS: no deleted secret but `job` */ \
     FIELD(800, RANGE, action, NULL, enum control_content_action, 0, CONTROL_CONTENT_RENAME) \
     FIELD(801, CONTENT, content, NULL, 802) \
     FIELD(803, CONTENT, part, NULL, 804) \

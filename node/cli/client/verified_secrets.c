@@ -24,11 +24,13 @@ static void notice_skipped(struct bytes record, int outcome)
                  table_outcome_text(outcome));
 }
 
-static int load_records(struct session *session, struct table *table)
+// Deletions stay for good, and a key can sign 200,000, so only that of the named secret is read.
+static int load_records(struct session *session, const char *named, struct table *table)
 {
     struct control_reply reply;
     struct record_id id;
-    client_send(&session->client, &(struct control_request){.kind = CONTROL_SECRETS});
+    client_send(&session->client,
+                &(struct control_request){.kind = CONTROL_SECRETS, .job = named, .omits_deleted = true});
     while (client_next(&session->client, CONTROL_REPLY_RECORD, &reply)) {
         const int outcome = table_add(table, &session->trust.log, reply.is.record, &id);
         if (outcome > TABLE_SUPERSEDED) {
@@ -57,12 +59,17 @@ static int load_members(struct client *client, struct verified_secrets *secrets)
 
 int secrets_load(struct session *session, struct verified_secrets *secrets)
 {
+    return secrets_load_with(session, "", secrets);
+}
+
+int secrets_load_with(struct session *session, const char *named, struct verified_secrets *secrets)
+{
     if (secrets->is_loaded)
         return COMMAND_DONE;
     secrets_deinit(secrets);
     table_init(&secrets->table);
     RETURN_IF_ERROR(nodes_load(session));
-    RETURN_IF_ERROR(load_records(session, &secrets->table));
+    RETURN_IF_ERROR(load_records(session, named, &secrets->table));
     RETURN_IF_ERROR(load_members(&session->client, secrets));
     secrets->is_loaded = true;
     return COMMAND_DONE;

@@ -28,6 +28,9 @@ struct secret_name { // "namespace/name", or "name" in the namespace `main`
 
 // Loads the secrets, and the nodes into session->directory. Does nothing if they are already loaded.
 int secrets_load(struct session *session, struct verified_secrets *secrets) WARN_UNUSED;
+// The same, but the secret `named` ("namespace/name", or "") is included even if it was deleted.
+int secrets_load_with(struct session *session, const char *named,
+                      struct verified_secrets *secrets) WARN_UNUSED;
 void secrets_deinit(struct verified_secrets *secrets);
 
 // Iterates over the verified nodes that were not expelled and have not left. Pass NULL to get the first.

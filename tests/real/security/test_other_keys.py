@@ -3,6 +3,7 @@ import os
 import pty
 import subprocess
 
+import control
 import fleet
 import fleet_case
 import suite
@@ -62,6 +63,15 @@ class OtherKeys(fleet_case.FleetCase):
                 os.write(keyboard, b"n\nn\n")
         for descriptor in keyboard, terminal:
             os.close(descriptor)
+
+    def test_deleted_secrets_are_read_only_by_name(self):
+        node, replies = self.fleet.first_node(), []
+        node.run("secret", "set", "lab/gone", "--all", stdin="value")
+        node.run("secret", "rm", "lab/gone")
+        with control.proxy(node, lambda _: None, lambda _, reply: replies.append(reply) or reply):
+            node.run("secret", "set", "db", "--all", stdin="value")
+        self.assertNotIn(b"gone", b"".join(replies))
+        node.run("secret", "set", "lab/gone", "--all", stdin="again")
 
     def test_an_edit_says_that_a_job_without_its_pin_reaches_all_workers(self):
         node = self.fleet.first_node()

@@ -250,7 +250,10 @@ static int run(const struct subcommand *subcommand, struct secret_command *comma
         RETURN_IF_ERROR(session_open_signing(command->line, session));
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, namespace_name, NULL));
     }
-    RETURN_IF_ERROR(secrets_load(session, &command->secrets));
+    char named[NAME_JOB_SIZE] = "";
+    if (namespace_name)
+        name_join_job(namespace_name, command->name, named);
+    RETURN_IF_ERROR(secrets_load_with(session, named, &command->secrets));
     if (namespace_name)
         command->entry = table_find_secret(&command->secrets.table, namespace_name, command->name);
     const bool may_be_absent =

@@ -144,11 +144,16 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
 
 void api_secrets(struct api *api, uint64_t client, const struct control_request *request)
 {
-    (void)request;
-    for (struct table_job *secret = NULL; (secret = table_next_secret(&api->self->table, secret));)
+    for (struct table_job *secret = NULL; (secret = table_next_secret(&api->self->table, secret));) {
+        const struct table_job_key key = table_job_get_key(secret);
+        char name[NAME_JOB_SIZE];
+        name_join_job(key.namespace_name, key.name, name);
+        if (request->omits_deleted && !secret->active && strcmp(name, request->job) != 0)
+            continue;
         for (const struct table_record *record = NULL; (record = table_job_next_record(secret, record));)
             if (record->is_live)
                 api_reply_record(api, client, table_record_bytes(record));
+    }
     answer_last(api->answers, client, 0, "%s", "");
 }
 
