@@ -45,6 +45,7 @@ void jobs_deinit(struct jobs *jobs)
 {
     free(jobs->deferred);
     free(jobs->grouped);
+    free(jobs->cancellations.items);
     outliers_deinit(&jobs->outliers);
     for (size_t i = 0; i < jobs->count; i++)
         job_free(jobs->items[i]);

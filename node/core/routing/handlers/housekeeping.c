@@ -159,7 +159,7 @@ static void maintain_job(struct core *core, struct job *job)
     jobs_count_attempts(&core->jobs, job);
     write_cursors(core, job);
     lower(&next_ms, suspension_maintain(&core->schedule, job));
-    task_changes_apply(&core->schedule, job);
+    task_changes_maintain(&core->schedule, job);
     schedule_expire(&core->schedule, job);
     lower(&next_ms, removed_tasks_maintain(&core->schedule, job));
     fanout_advance(&core->schedule, job);

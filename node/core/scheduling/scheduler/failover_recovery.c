@@ -21,6 +21,7 @@
 #include "node/core/jobs/job/start_time_jitter.h"
 #include "node/core/jobs/replication/jobs_retention.h"
 #include "node/core/jobs/run/local_runs.h"
+#include "node/core/scheduling/scheduler/cancellations.h"
 #include "node/core/scheduling/scheduler/confirmed_starts.h"
 #include "node/core/scheduling/scheduler/fanout.h"
 #include "node/core/scheduling/scheduler/misfire_catch_up.h"
@@ -55,34 +56,15 @@ bool recovery_cancels_step(const struct run_request *request, const struct attem
            root.pass.at_ms <= stamp_wall_ms(request->stamp);
 }
 
-static bool targets_due(const struct run_request *request, const struct attempts_row *due)
-{
-    return run_id_equal(&request->run, &(struct run_id){{0}}) || attempts_find_attempt(due, &request->run);
-}
-
-static bool has_cancellation(const struct schedule *schedule, const struct job *job,
-                             const struct attempts_row *due, uint64_t since)
-{
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_CANCEL, row));) {
-        const struct run_request *request = &row->body;
-        if (!table_run_request_is_denied(row) && recovery_targets_self(schedule, request) &&
-            request->incarnation == job->incarnation &&
-            (recovery_cancels_step(request, due) || (targets_due(request, due) && request->stamp >= since)))
-            return true;
-    }
-    return false;
-}
-
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
                            const struct attempts_row *due, int64_t since_ms)
 {
-    return has_cancellation(schedule, job, due, stamp_of_wall_ms(since_ms));
+    return cancellations_cover(schedule, job, due, stamp_of_wall_ms(since_ms));
 }
 
 bool recovery_cancels_cause(const struct schedule *schedule, const struct job *job, uint64_t stamp)
 {
-    return has_cancellation(schedule, job, &(struct attempts_row){0}, stamp);
+    return cancellations_cover(schedule, job, &(struct attempts_row){0}, stamp);
 }
 
 struct plan { // how to recover one due time

@@ -12,6 +12,8 @@
 
 #define MODULE task_changes
 
+enum { REVIEW_MS = 60 * 1000 }; // no event says that a request has expired or become void
+
 struct change {
     const struct table_record *record;
     struct task_change tasks;
@@ -20,6 +22,7 @@ struct change {
 struct changes {
     struct change *items; // owned
     size_t count, capacity;
+    int64_t until_ms; // Unix time at which the first pause ends, or of the next review
 };
 
 static void list_pauses(const struct job *job, int64_t wall_ms, struct changes *changes)
@@ -31,6 +34,8 @@ static void list_pauses(const struct job *job, int64_t wall_ms, struct changes *
         struct pause pause;
         table_record_pause(record, &arena, &pause);
         const bool has_ended = pause.until_ms && pause.until_ms <= wall_ms;
+        if (pause.until_ms && !has_ended)
+            changes->until_ms = MIN_OF(changes->until_ms, pause.until_ms);
         if (pause.tasks.kind == TASK_CHANGE_RESUME || (pause.tasks.kind == TASK_CHANGE_PAUSE && !has_ended))
             *APPEND(changes->items, changes->count, changes->capacity) = (struct change){record, pause.tasks};
     }
@@ -80,11 +85,12 @@ static void apply(const struct task_change *change, struct jobs_task_state state
 
 void task_changes_apply(struct schedule *schedule, struct job *job)
 {
-    struct changes changes = {0};
+    struct changes changes = {.until_ms = schedule->self->wall_ms + REVIEW_MS};
     if (!job->row || job->spec.fanout_kind != SPREAD_TASKS)
         return;
     list_pauses(job, schedule->self->wall_ms, &changes);
     list_requests(schedule->self, job, &changes);
+    OWN(job, task_states_until_ms) = changes.until_ms;
     if (!changes.count && !job->task_states)
         return;
     struct jobs_task_state states[SPREAD_COUNT_MAX] = {0};
@@ -103,4 +109,11 @@ void task_changes_apply(struct schedule *schedule, struct job *job)
     jobs_leave_queue_all(schedule->jobs, job);
     task_backlog_invalidate(schedule, job);
     schedule_job(schedule, job);
+}
+
+void task_changes_maintain(struct schedule *schedule, struct job *job)
+{
+    const int64_t left_ms = job->task_states_until_ms - schedule->self->wall_ms;
+    if (left_ms <= 0 || left_ms > REVIEW_MS) // the clock may have jumped back
+        task_changes_apply(schedule, job);
 }

@@ -10,5 +10,7 @@ struct schedule;
 
 // Brings jobs_task_state() up to date with the job table and the clock. Ignores jobs that are not chunks.
 void task_changes_apply(struct schedule *schedule, struct job *job);
+// The same for housekeeping, which does that work only when a pause has ended, and otherwise once a minute.
+void task_changes_maintain(struct schedule *schedule, struct job *job);
 
 #endif
