@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "node/os/file.h"
@@ -31,16 +32,14 @@ struct walk {
     bool is_descriptor; // the path is a link to an open file, whose target need not be a path
 };
 
-// Returns true if others can rename entries in the folder. As in cli/files/safe_path.h, root's group and that
-// of `user` count as private.
-static bool is_open(const struct stat *folder, uid_t user)
+bool path_owner_is_open(const struct stat *folder)
 {
     if (folder->st_mode & S_ISVTX || !(folder->st_mode & (S_IWGRP | S_IWOTH)))
         return false;
-    if (folder->st_mode & S_IWOTH || folder->st_gid == 0)
-        return folder->st_mode & S_IWOTH;
-    const struct passwd *entry = user == geteuid() ? NULL : getpwuid(user);
-    return folder->st_gid != (entry ? entry->pw_gid : getegid());
+    const struct passwd *owner = getpwuid(folder->st_uid);
+    const struct group *group = getgrgid(folder->st_gid);
+    return folder->st_mode & S_IWOTH || !owner || owner->pw_gid != folder->st_gid ||
+           (group && (group->gr_mem[0] || strcmp(group->gr_name, owner->pw_name) != 0));
 }
 
 // Returns true if somebody else than root and the walk's user controls the last component.
@@ -49,7 +48,7 @@ static bool is_stopped(const struct walk *walk)
     const struct stat *status = &walk->status;
     return (status->st_uid != 0 && status->st_uid != walk->user) ||
            (walk->checks_modes && walk->rest[strspn(walk->rest, "/")] && S_ISDIR(status->st_mode) &&
-            is_open(status, walk->user));
+            path_owner_is_open(status));
 }
 
 // Resolves the symbolic link that ends the path walked so far (`walk->done`). Returns 0 or -errno.
@@ -79,7 +78,13 @@ static int step(struct walk *walk)
     memcpy(walk->done + used + 1, name, size);
     walk->done[used + 1 + size] = '\0';
     memmove(walk->rest, name + size, strlen(name + size) + 1);
-    return lstat(walk->done, &walk->status) == 0 ? 0 : -errno;
+    if (lstat(walk->done, &walk->status) != 0)
+        return -errno;
+    // With an ACL, the group's bits are the most that any further user may do.
+    if (S_ISDIR(walk->status.st_mode) && walk->status.st_mode & S_IWGRP &&
+        lgetxattr(walk->done, "system.posix_acl_access", NULL, 0) > 0)
+        walk->status.st_mode |= S_IWOTH;
+    return 0;
 }
 
 // Resolves `path` up to the first component that another user controls, or to its end. Nobody else can change
@@ -143,7 +148,8 @@ void path_owner_restore(void)
 static int load_owned(const char *path, uid_t owner, size_t size_max, struct buffer *ret_content)
 {
     struct stat status;
-    CLEANUP(file_close_fd) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    const int more_flags = geteuid() == 0 ? O_NOFOLLOW : 0; // root must not even open a device
+    CLEANUP(file_close_fd) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | more_flags);
     if (fd < 0)
         return -errno;
     return fstat(fd, &status) == 0 && status.st_uid == owner ? file_read(fd, size_max, ret_content) : -EACCES;

@@ -5,7 +5,7 @@
 #ifndef NODE_OS_PATH_OWNER_H
 #define NODE_OS_PATH_OWNER_H
 
-#include <sys/types.h>
+#include <sys/stat.h>
 
 #include "proto/base/bytes.h"
 
@@ -14,6 +14,10 @@
 // Returns the first user other than root and the caller who controls the path, or 0 for none. A path that
 // cannot be resolved has PATH_OWNER_UNKNOWN, because anyone may have just removed it from a folder like /tmp.
 uid_t path_owner_find_other(const char *path);
+
+// Returns true if others than its owner can rename entries in the folder. The owner's own group counts as
+// private if it has the owner's name and no members. The caller accounts for an ACL.
+bool path_owner_is_open(const struct stat *folder);
 
 enum path_owner_verdict { PATH_OWNER_SAFE, PATH_OWNER_EXPOSED, PATH_OWNER_MISSING };
 

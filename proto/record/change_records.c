@@ -378,3 +378,8 @@ struct range event_record_range(const struct event_record *event)
     return (struct range){event->position.series, event->position.offset,
                           event->position.offset + event_record_weight(event)};
 }
+
+bool run_request_targets(const struct run_request *request, const struct node_id *node)
+{
+    return !request->target_count || node_id_is_among(node, request->targets, request->target_count);
+}

@@ -144,6 +144,8 @@ uint32_t run_request_run_count(const struct run_request *request);
 // Returns true if a retry names files or a list in place of those that a run has produced. Nodes cannot check
 // that claim, and jobs execute such files.
 bool run_request_names_content(const struct run_request *request);
+// Returns true if the request names the node, or none.
+bool run_request_targets(const struct run_request *request, const struct node_id *node);
 struct content_ref run_request_payload(const struct run_request *request); // empty if it has none
 bool run_request_has_context(const struct run_request *request, const char *entry);
 

@@ -14,16 +14,33 @@
 
 #define FILE_NAME "last-entries"
 
-void own_entries_save(const struct trust *trust, const struct bytes *records, size_t count)
+// Appends the authority entries among `records` to `batch`. Returns the change that they make, or 0 for none.
+static enum authority_change collect(const struct bytes *records, size_t count, struct buffer *batch)
+{
+    enum authority_change change = 0;
+    for (size_t i = 0; i < count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct envelope envelope;
+        struct authority_entry entry;
+        if (envelope_parse(records[i], &envelope) || envelope.kind != ENVELOPE_AUTHORITY ||
+            authority_entry_decode(envelope.body, &arena, &entry))
+            continue;
+        record_batch_add(batch, records[i]);
+        change = change == AUTHORITY_CHECKPOINT ? change : entry.change;
+    }
+    return change;
+}
+
+void own_entries_save(const struct trust *trust, const struct bytes *records, size_t count, bool is_confirmed)
 {
     CLEANUP(buffer_deinit) struct buffer batch = {0};
-    struct envelope envelope;
-    for (size_t i = 0; i < count; i++)
-        if (!envelope_parse(records[i], &envelope) && envelope.kind == ENVELOPE_AUTHORITY) {
-            record_batch_add(&batch, records[i]);
-            seen_add_record(trust->seen, records[i]);
-        }
-    if (!batch.size || !trust->keys || !keystore_exists(trust->keys))
+    const enum authority_change change = collect(records, count, &batch);
+    struct reader reader = reader_of(buffer_view(&batch));
+    for (struct bytes record; !is_confirmed && record_batch_next(&reader, &record);)
+        seen_add_record(trust->seen, record);
+    // A rotation is remembered as the head of the log.
+    if (!batch.size || change == AUTHORITY_CHECKPOINT || is_confirmed == (change == AUTHORITY_REVOKE) ||
+        !trust->keys || !keystore_exists(trust->keys))
         return;
     AUTO_FREE char *path = keystore_path(trust->keys, FILE_NAME);
     SUDO_ENTER_KEYS(path);
@@ -41,24 +58,13 @@ static bool load(const struct trust *trust, struct buffer *batch)
     return file_load_own(path, SIZE_MAX, batch) == 0;
 }
 
-// Finds the key that the saved change revokes, or whose scope it changes: those have a list of that key's
-// records. Returns false for a change that takes no right away, and for a rotation, which needs its new key.
-static bool find_subject(struct bytes batch, struct node_id *ret_id)
+static bool follows(struct bytes record, const struct record_id *parent)
 {
-    struct reader reader = reader_of(batch);
-    struct node_id id = {{0}};
-    for (struct bytes record; record_batch_next(&reader, &record);) {
-        CLEANUP(arena_deinit) struct arena arena = {0};
-        struct envelope envelope;
-        struct authority_entry entry;
-        if (envelope_parse(record, &envelope) || authority_entry_decode(envelope.body, &arena, &entry) ||
-            entry.change == AUTHORITY_CHECKPOINT)
-            return false;
-        if (entry.change == AUTHORITY_REVOKE)
-            id = node_id_of(&entry.revoke.key);
-    }
-    *ret_id = id;
-    return !node_id_is_zero(&id);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct authority_entry entry;
+    return !envelope_parse(record, &envelope) && !authority_entry_decode(envelope.body, &arena, &entry) &&
+           hash_equal(&entry.previous, &parent->hash);
 }
 
 int own_entries_catch_up(struct client *client, struct trust *trust)
@@ -66,19 +72,20 @@ int own_entries_catch_up(struct client *client, struct trust *trust)
     CLEANUP(buffer_deinit) struct buffer batch = {0};
     AUTO_FREE struct bytes *records = NULL;
     size_t count = 0, capacity = 0;
-    struct node_id subject;
     const struct authority_log_head head = authority_log_get_head(&trust->log);
-    if (!seen_get(trust->seen, seen_key_of_successor(&head.id.hash)) || !load(trust, &batch) ||
-        !find_subject(buffer_view(&batch), &subject))
+    if (!seen_get(trust->seen, seen_key_of_successor(&head.id.hash)) || !load(trust, &batch))
         return COMMAND_DONE;
     struct reader reader = reader_of(buffer_view(&batch));
     for (struct bytes record; record_batch_next(&reader, &record);)
-        if (authority_log_add(&trust->log, record, &(uint64_t){0}) == 0)
+        if (count || follows(record, &head.id))
             *APPEND(records, count, capacity) = record;
     if (!count)
         return COMMAND_DONE;
-    print_notice("the agent lacks your last change of the key %s; sending it again",
-                 print_hex(&subject, 4).text);
+    print_notice("sending that change again; it is entry %llu in `katydid key log`",
+                 (unsigned long long)(head.number + count));
     RETURN_IF_ERROR(sign_put(client, trust, records, count));
+    for (size_t i = 0; i < count; i++)
+        if (authority_log_add(&trust->log, records[i], &(uint64_t){0}) > AUTHORITY_LOG_FORK)
+            return print_failure("%s/" FILE_NAME " is damaged; remove it", trust->keys);
     return trust_remember_head(trust);
 }

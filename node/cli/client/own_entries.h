@@ -8,11 +8,13 @@
 
 #include "node/cli/client/trust_verification.h"
 
-// Call before sending `records`. If they include authority entries, saves those in the key directory and
-// marks them as seen. A failure is only printed.
-void own_entries_save(const struct trust *trust, const struct bytes *records, size_t count);
-// If the agent lacks a saved revocation or change of scope, submits it and adds it to the log of `trust`,
-// which invalidates pointers into it. Returns a command_status and prints errors to stderr.
+// Call before sending `records`, and again once an agent has confirmed them. Marks their authority entries as
+// seen, and saves them in the key directory: a revocation at once, and any other change, which may add
+// rights, only if it is confirmed. A failure is only printed.
+void own_entries_save(const struct trust *trust, const struct bytes *records, size_t count,
+                      bool is_confirmed);
+// If the agent lacks the saved entries, submits them and adds them to the log of `trust`, which invalidates
+// pointers into it. Returns a command_status and prints errors to stderr.
 int own_entries_catch_up(struct client *client, struct trust *trust) WARN_UNUSED;
 
 #endif

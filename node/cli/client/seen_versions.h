@@ -51,7 +51,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_SHOWN_SECRET = 28,  // likewise
     SEEN_GRANT = 29,         // by key id; the mark is the number of the last grant that the user has signed
     SEEN_PRINTED = 30,       // by job, the stamp of a version or deletion that --print-records has printed
-    SEEN_TERM = 31, // by fleet; the mark is the number of the highest checkpoint that the user has sent
+    SEEN_TERM = 31,          // by fleet; the mark is the number of the user's highest confirmed checkpoint
 };
 
 struct definition;

@@ -639,7 +639,7 @@ static size_t batch_length(const struct bytes *records, size_t count)
 int sign_put(struct client *client, const struct trust *trust, const struct bytes *records, size_t count)
 {
     int status = COMMAND_DONE;
-    own_entries_save(trust, records, count);
+    own_entries_save(trust, records, count, false);
     seen_save(trust->seen); // a host can keep the records, and stall until the user kills the command
     for (size_t at = 0, batch = 1; at < count && status == COMMAND_DONE; batch++) {
         size_t end = at + batch_length(records + at, count - at);
@@ -650,6 +650,8 @@ int sign_put(struct client *client, const struct trust *trust, const struct byte
         // batches that were not yet durable.
         at = at && client->reconnect_count ? 0 : end;
     }
+    if (status == COMMAND_DONE)
+        own_entries_save(trust, records, count, true);
     return status;
 }
 

@@ -3,9 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <linux/magic.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -16,6 +14,7 @@
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 #include "proto/base/text.h"
 
 enum {
@@ -102,21 +101,9 @@ static bool is_top(const struct stat *folder)
     return stat("/", &top) == 0 && top.st_dev == folder->st_dev && top.st_ino == folder->st_ino;
 }
 
-// Returns true if others than its owner can rename entries in the folder. The owner's own group counts as
-// private if it has the owner's name and no members.
-static bool is_open_to_others(const struct stat *folder)
-{
-    if (folder->st_mode & S_ISVTX || !(folder->st_mode & (S_IWGRP | S_IWOTH)))
-        return false;
-    const struct passwd *owner = getpwuid(folder->st_uid);
-    const struct group *group = getgrgid(folder->st_gid);
-    return folder->st_mode & S_IWOTH || !owner || owner->pw_gid != folder->st_gid ||
-           (group && (group->gr_mem[0] || strcmp(group->gr_name, owner->pw_name) != 0));
-}
-
 static uid_t add_renamer(uid_t renamer, const struct stat *folder)
 {
-    if (is_open_to_others(folder))
+    if (path_owner_is_open(folder))
         return SAFE_PATH_MANY_USERS;
     if (geteuid() != 0 || folder->st_uid == 0)
         return renamer;

@@ -23,6 +23,7 @@ class Hidden(fleet_case.FleetCase):
         self.refused("planted", "set", "bobs", "--note", "x")
         self.assertIn("`key grant` for bob", self.node.run("doctor", status=fleet.FAILED).stdout)
         self.assertIn("change of key bob", self.warnings_of_backup())
+        os.remove(os.path.join(self.fleet.keys, "last-entries"))  # or the revocation would send it again
         self.node.run("key", "revoke", "carl")  # it moves the log past the missing entry
         self.assertIn("older one", self.node.run("key", "grant", "bob", "--expires", "90d", status=fleet.FAILED).stderr)
         self.assertEqual(self.answer(b"y", "key", "grant", "bob", "--namespace", "main", "--namespace", "lab"), 0)

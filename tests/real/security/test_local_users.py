@@ -305,6 +305,14 @@ class DataDirectory(Case):
             self.assertIn("another user can replace", node.run("init", status=fleet.FAILED).stderr)
         self.assertEqual([os.listdir(path(name)) for name in ("owned", "open", "target")], [[], [], []])
 
+    def test_nor_below_a_folder_with_an_acl(self):
+        node, parent = self.fleet.node("one"), self.fleet.path("parent")
+        os.mkdir(parent, 0o755)
+        entries = (1, 7, -1), (2, 7, 65534), (4, 5, -1), (16, 7, -1), (32, 5, -1)  # as from `setfacl -m u:nobody:rwx`
+        os.setxattr(parent, "system.posix_acl_access", struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries))
+        node.directory = os.path.join(parent, "node")
+        self.assertIn("another user can replace", node.run("init", status=fleet.FAILED).stderr)
+
     def test_the_agent_takes_no_token_or_guest_from_another_users_pipe(self):
         node = self.fleet.node("one")
         os.makedirs(os.path.join(node.directory, "runner"))

@@ -137,8 +137,39 @@ class RootKeys(Desk):
 
     def test_so_do_two_in_a_row(self):
         rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.head(), *ACCEPT
-        self.withhold(*rotate)
-        self.assertEqual(self.one.ask(*rotate)["entries"][-1]["number"], 200000)
+        held = [self.withhold(*rotate) for _ in range(2)]
+        self.one.run("--keys", self.stolen, *rotate)
+        self.grant_thief(self.one, name="anna")  # with the new key in that directory
+        self.hand_in(held[-1])
+        self.assertEqual(self.one.ask("--keys", self.stolen, "key", "log")[-1]["state"], "valid")
+
+    def test_a_refused_revocation_blocks_no_rotation(self):
+        self.one.operator("bob")
+        self.withhold("key", "revoke", "bob")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, *ACCEPT)
+        self.assertEqual(self.states()["bob"], "ended")
+
+    def test_a_refused_widening_is_not_sent_again(self):
+        self.one.operator("bob", "--namespace", "lab")
+        self.one.operator("carl")
+        self.withhold("key", "grant", "bob", "--namespace", "*")
+        self.one.run("key", "revoke", "carl")
+        self.assertEqual({row["name"]: row["namespaces"] for row in self.one.ask("key", "list")}["bob"], ["lab"])
+
+    def test_a_job_that_the_owner_has_edited_after_the_thief_is_named(self):
+        for job in "backup", "other":
+            self.one.add(job, "--", "true")
+            self.one.run("set", job, "--note", "before")
+        entry = self.head()
+        self.as_thief(self.one, *self.grant_thief(self.one), "set", "backup", "--shell", "echo planted")
+        self.one.run("set", "backup", "--note", "after")
+        notices = " ".join(self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr.split())
+        self.assertIn("edited job backup", notices)
+        self.assertNotIn("job other", notices)
+
+    def test_no_root_key_signs_with_a_shared_key_directory(self):
+        os.chmod(self.fleet.keys, 0o777)
+        self.assertIn("another user", self.one.run("default-user", "nobody", status=fleet.FAILED).stderr)
 
     def test_a_withheld_revocation_is_sent_again_and_forks_nothing(self):
         self.one.operator("carl")
@@ -184,6 +215,16 @@ class RootKeys(Desk):
         rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.head()
         self.one.run("key", "grant", "bob", "--namespace", "lab")
         self.assertIn("your change of bob is undone", self.one.run(*rotate).stderr)
+
+    def test_a_revocation_on_a_node_that_lacks_an_expiry_keeps_that(self):
+        self.one.operator("bob")
+        self.one.operator("carl")
+        host = self.fleet.join("host", self.one, start=False)
+        self.one.run("key", "grant", "bob", "--expires", "1d")
+        self.one.stop()
+        host.start()
+        host.run("key", "revoke", "carl", "--force")
+        self.assertTrue({row["name"]: row["expires"] for row in host.ask("key", "list")}["bob"])
 
     def test_a_revocation_on_a_node_that_lacks_a_narrowing_keeps_that(self):
         bob, _, host = self.one.operator("bob"), self.one.operator("carl"), self.fleet.join("host", self.one)

@@ -230,9 +230,8 @@ int key_root_open(const struct command_line *line, const struct trust *trust, bo
             trust->keys);
     const struct authority_log_head head = authority_log_get_head(&trust->log);
     if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
-        print_notice("warning: the agent lacks the last change that you signed with the root key; if that "
-                     "arrives later, it may undo this one");
-        if (!may_fork && !gate_ask("sign without it?"))
+        print_notice("warning: the agent lacks the last change that you signed with the root key");
+        if (!may_fork && !gate_ask("sign without it? When both meet, one of them is undone."))
             return print_failure("nothing was signed; use a node that has that change, or confirm at a "
                                  "terminal if it is lost");
     }
@@ -243,6 +242,7 @@ int key_root_load(const char *path, const struct trust *trust, struct key_root *
 {
     const struct authority_log_head head = authority_log_get_head(&trust->log);
     *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
+    RETURN_IF_ERROR(keystore_check_owner(trust->keys));
     int status = keystore_load(path, &ret_root->key);
     if (status == COMMAND_DONE)
         status = check_root(trust, path, &ret_root->key);

@@ -22,6 +22,10 @@ int key_log(const struct command_line *line);
 // Replaces the root key or the recovery key, with the options of `key rotate`. Returns a command_status.
 int key_replace(const struct command_line *line, bool is_recovery);
 
+// After a rotation, warns of the nodes and jobs that were edited under the entries that it has made void. The
+// session has the new log, and the nodes from before.
+void key_warn_of_copies(struct session *session);
+
 #define KEY_ROOT_NAME "root-key" // stands for the root key where an operator's name is expected
 
 // Returns true if a new operator may have this name: no command would take it for a root key, a key id or the

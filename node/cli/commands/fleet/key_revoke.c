@@ -508,6 +508,20 @@ static void warn_if_expelled(const struct session *session)
                      own->name);
 }
 
+// Opens the root key, to sign after the user's last change even if the agent lacks that.
+static int open_root(const struct command_line *line, struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
+    if (own_entries_catch_up(&session->client, &session->trust) && !command_line_has(line, "force"))
+        return print_failure("nothing was revoked, because that would undo your last change; use another "
+                             "node, or add --force and repeat that change afterwards");
+    const struct authority_log_head head = authority_log_get_head(&session->trust.log);
+    revoking->root.number = head.number;
+    revoking->root.previous = head.id.hash;
+    return COMMAND_DONE;
+}
+
 static int run_revocation(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
@@ -522,8 +536,6 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     if (names_root && root_keys_in_force(&session->trust.log))
         return key_replace(line, false);
     RETURN_IF_ERROR(select_key(line, revoking));
-    if (!revoking->is_root)
-        RETURN_IF_ERROR(own_entries_catch_up(&session->client, &session->trust));
     RETURN_IF_ERROR(revocation_select_restored(line, true, session, &revoking->revocation));
     RETURN_IF_ERROR(revocation_select_restored(line, false, session, &revoking->revocation));
     // A second revocation narrows the list of the first.
@@ -533,7 +545,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
                    ? COMMAND_DONE
                    : print_failure("the key of %s is already revoked", revoking->name);
     if (signs && !revoking->is_root)
-        RETURN_IF_ERROR(key_root_open(line, &session->trust, true, &revoking->root));
+        RETURN_IF_ERROR(open_root(line, revoking));
     if (signs && !command_line_has(line, "force"))
         RETURN_IF_ERROR(revocation_check_view(session));
     if (!revoking->revocation.restored_count)

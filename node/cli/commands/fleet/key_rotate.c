@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "crdt/root_keys.h"
-#include "node/cli/client/revoked_changes.h"
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/sign_gate.h"
 #include "node/cli/client/verified_nodes.h"
@@ -438,7 +437,9 @@ static struct hash key_of_term(const struct authority_log *log)
     return seen_key(SEEN_TERM, "", print_hex(&log->fleet, HASH_SIZE).text);
 }
 
-// The checkpoint outranks all that the user has sent, because a host may have refused and kept one.
+// The checkpoint outranks all that an agent has confirmed to the user, also in a fleet that was restored
+// since. One that was refused keeps its number, so that it loses to the next by its time, wherever that is
+// signed.
 static void sign_checkpoint(struct rotation *rotation)
 {
     const struct authority_log *log = &rotation->session.trust.log;
@@ -490,13 +491,12 @@ static int try_entries(struct rotation *rotation)
     }
     for (const struct authority_log_operator *revived = NULL;
          (revived = trust_find_lost_revocation(&session->trust, revived));)
-        if (is_in(&rotation->disturbed, &revived->id))
+        if (is_in(&rotation->disturbed, &revived->id) || !is_in(&rotation->revoked, &revived->id))
             buffer_add(&rotation->expiring, &revived->id, sizeof revived->id);
         else if (!is_in(&rotation->expiring, &revived->id))
-            return print_failure(
-                "this would undo your revocation of %s; name that entry with --keep, or wait until "
-                "it has reached this node. If a thief signed it on this machine, remove %s/versions",
-                revived->name, session->trust.keys);
+            return print_failure("this would undo your revocation of %s; name that entry with --keep. If a "
+                                 "thief signed it on this machine, remove %s/versions",
+                                 revived->name, session->trust.keys);
     // A thief who has changed a key can have given its name to a decoy, which the user's change then met.
     const struct authority_log *log = &session->trust.log;
     for (const struct authority_log_operator *key = log->operators;
@@ -589,40 +589,6 @@ static void warn_of_revived(const struct rotation *rotation)
                          key->name);
 }
 
-// Returns the last record that outlasts the void entries although it may have copied the node's state from
-// them, or NULL. The directory is still that of the former log.
-static const struct directory_record *find_copy(const struct authority_log *log,
-                                                const struct directory_node *node)
-{
-    const struct directory_record *copy = NULL;
-    for (const struct directory_record *each = node->records; each; each = each->next) {
-        const struct directory_record *record = each->invite ? each->invite : each;
-        const struct authority_log_operator *signer = authority_log_find_operator(log, &record->signer);
-        if (!signer || !authority_log_was_unrestricted(signer))
-            continue;
-        if (each->is_expelling)
-            return NULL;
-        if (revoked_changes_find_undoing(log, record) == log->checkpoint->number)
-            copy = record;
-    }
-    return copy;
-}
-
-static void warn_of_edited_nodes(const struct session *session)
-{
-    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
-        const struct directory_record *copy = find_copy(&session->trust.log, node);
-        if (!copy)
-            continue;
-        const bool is_worker =
-            copy->kind == ENVELOPE_NODE ? copy->body.node.is_worker : copy->body.invite.is_worker;
-        print_notice("warning: the %s %s was labelled, drained, replaced or given a role under the void "
-                     "entries, so it keeps the membership, role and labels that it had then, even from the "
-                     "thief; `katydid expel %s` if it is not yours, or accept it with `katydid role`",
-                     is_worker ? "worker" : "peer", node->name, print_hex(&node->id, 4).text);
-    }
-}
-
 int key_replace(const struct command_line *line, bool is_recovery)
 {
     CLEANUP(rotation_deinit) struct rotation rotation = {.is_recovery = is_recovery};
@@ -650,20 +616,21 @@ int key_replace(const struct command_line *line, bool is_recovery)
                                                 .setting = {AUTHORITY_MIN_VERSION, VERSION_DEFAULT_MINIMUM}},
                       session_add(session));
     sign_expiries(&rotation);
-    seen_raise_number(session->trust.seen, key_of_term(log), rotation.term);
     const int status = session_put(session);
     if (status != COMMAND_DONE) {
         print_notice("the new key is in %s; keep it until `katydid key log` shows whether it is in force",
                      rotation.pending_path);
         return status;
     }
+    seen_raise_number(session->trust.seen, key_of_term(log), rotation.term);
     RETURN_IF_ERROR(install_successor(&rotation));
     json_auto_t *rows = list_entries(session, rotation.review_number);
     RESULT_SHOW(json_pack("{s:s, s:o, s:O}", "name", is_recovery ? "recovery-key" : KEY_ROOT_NAME, "file",
                           document_text(rotation.path), "entries", rows),
                 print_rotated(&rotation, rows, log->rewind_count != rewind_count));
     warn_of_revived(&rotation);
-    warn_of_edited_nodes(session);
+    if (command_line_has(line, "head"))
+        key_warn_of_copies(session);
     if (command_line_has(line, "head")) // after a theft
         print_notice(
             "a device that joins with an earlier token obeys the old key until it reaches a peer of yours; "

@@ -7,7 +7,6 @@
 #include "crdt/job_table.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
-#include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 #include "node/ledger/chain_key.h"
 #include "proto/base/sorted_array.h"
@@ -52,7 +51,7 @@ static const struct jobs_cancellations *get_index(const struct schedule *schedul
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(table, job->name, RUN_REQUEST_CANCEL, row));) {
         const struct run_request *request = &row->body;
-        if (table_run_request_is_denied(row) || !recovery_targets_self(schedule, request) ||
+        if (table_run_request_is_denied(row) || !run_request_targets(request, &schedule->self->id) ||
             request->incarnation != job->incarnation)
             continue;
         *APPEND(index->items, index->count, index->capacity) =

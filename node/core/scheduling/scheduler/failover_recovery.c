@@ -45,8 +45,7 @@ enum { REBOOT_MS = 10 * 60 * 1000 };
 
 bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request)
 {
-    return !request->target_count ||
-           node_id_is_among(&schedule->self->id, request->targets, request->target_count);
+    return run_request_targets(request, &schedule->self->id);
 }
 
 bool recovery_cancels_step(const struct run_request *request, const struct attempts_row *due)
