@@ -490,13 +490,17 @@ static int try_entries(struct rotation *rotation)
                 "later entry, and undo the others with `katydid key revoke`");
     }
     for (const struct authority_log_operator *revived = NULL;
-         (revived = trust_find_lost_revocation(&session->trust, revived));)
-        if (is_in(&rotation->disturbed, &revived->id) || !is_in(&rotation->revoked, &revived->id))
-            buffer_add(&rotation->expiring, &revived->id, sizeof revived->id);
-        else if (!is_in(&rotation->expiring, &revived->id))
+         (revived = trust_find_lost_revocation(&session->trust, revived));) {
+        if (!is_in(&rotation->revoked, &revived->id))
+            print_notice(
+                "warning: the agent lacks your revocation of %s, so that key expires with this rotation",
+                revived->name);
+        else if (!is_in(&rotation->disturbed, &revived->id) && !is_in(&rotation->expiring, &revived->id))
             return print_failure("this would undo your revocation of %s; name that entry with --keep. If a "
                                  "thief signed it on this machine, remove %s/versions",
                                  revived->name, session->trust.keys);
+        buffer_add(&rotation->expiring, &revived->id, sizeof revived->id);
+    }
     // A thief who has changed a key can have given its name to a decoy, which the user's change then met.
     const struct authority_log *log = &session->trust.log;
     for (const struct authority_log_operator *key = log->operators;
