@@ -466,7 +466,8 @@ class AmongNodes(FilesCase):
         one.stop()
         lose_content(two, "--slots", "1")
         two.run("emit", "x", status=None)
-        fleet.wait_until(lambda: two.run("--json", "queue", status=None).stdout.count('"waits_for_files"'), 60, "the run waits")
+        for job in "a", "cancelled":  # each job gets to the event in its own time
+            fleet.wait_until(lambda job=job: '"waits_for_files"' in two.run("--json", "queue", job, status=None).stdout, 60, f"{job} waits")
         self.assertIn("its files", two.run("why", "a", status=None).stdout)
         two.run("run", "plain", "--wait", status=None)
         fleet.wait_until(lambda: "wait_limit_files" in two.run("--json", "runs", "limited", status=None).stdout, 90, "the limit passes")
