@@ -52,6 +52,8 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_GRANT = 29,         // by key id; the mark is the number of the last grant that the user has signed
     SEEN_PRINTED = 30,       // by job, the stamp of a version or deletion that --print-records has printed
     SEEN_TERM = 31,          // by fleet; the mark is the number of the user's highest confirmed checkpoint
+    SEEN_ROTATION = 32,      // the mark is the signing time of the user's last checkpoint, even a refused one
+    SEEN_RECIPIENTS = 33,    // by secret, and by secret and set of nodes: the stamp of the user's last value
 };
 
 struct definition;

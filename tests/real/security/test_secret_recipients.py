@@ -35,6 +35,17 @@ class Recipients(fleet_case.FleetCase):
         self.assert_needs_choice()
         self.assertIn("lab/TOKEN is not adopted", notices)
 
+    def test_a_key_without_limits_adds_no_node_unasked(self):
+        self.fleet.join("kiosk", self.node, "--worker", start=False)
+        anna = "--keys", self.fleet.path("annas"), "--operator", self.node.operator("anna")
+        self.node.run("secret", "set", "TOKEN", "--node", "nas", "--node", "kiosk", stdin="first")
+        self.node.run("secret", "set", "TOKEN", "--node", "nas", stdin="second")
+        self.node.run(*anna, "secret", "set", "TOKEN", "--yes", stdin="the same nodes")
+        self.assertEqual(self.node.ask("secret", "set", "TOKEN", stdin="everyday")["nodes"], ["nas"])
+        self.node.run(*anna, "secret", "set", "TOKEN", "--node", "nas", "--node", "kiosk", stdin="other nodes")
+        self.assertIn("kiosk", self.node.run("secret", "set", "TOKEN", stdin="unasked", status=fleet.FAILED).stderr)
+        self.assertCountEqual(self.node.ask("secret", "set", "TOKEN", "--yes", stdin="asked")["nodes"], ["nas", "kiosk"])
+
     def test_a_narrower_selection_names_the_nodes_that_it_drops(self):
         self.fleet.join("till", self.node, "--worker")
         self.node.run("secret", "set", "TOKEN", "--all", "--workers", stdin="old value")

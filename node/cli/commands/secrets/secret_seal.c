@@ -10,6 +10,7 @@
 #include "crdt/scope_match.h"
 #include "crdt/secret_reach.h"
 #include "node/cli/client/revoked_changes.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/commands/secrets/secret.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
@@ -175,6 +176,37 @@ static int confirm_or_leave_out(const struct command_line *line, struct draft *d
     return COMMAND_DONE;
 }
 
+// Returns the key of the mark for the draft's set of nodes.
+static struct hash key_of_recipients(const struct draft *draft)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-recipients-1");
+    for (size_t i = 0; i < draft->nodes.count; i++)
+        hasher_add(&hasher, &draft->nodes.items[i].node->id, sizeof(struct node_id));
+    const struct hash digest = hasher_finish(&hasher);
+    return seen_key(SEEN_RECIPIENTS, draft->name.text, print_hex(&digest, sizeof digest).text);
+}
+
+// Asks before the user's value goes to nodes that another key chose, unless the user's last one went to the
+// same. The new version is the user's choice, and so outlasts a revocation of that key.
+static int confirm_foreign_choice(const struct secret_command *command, const struct draft *draft)
+{
+    const struct session *session = &command->session;
+    const struct gate_origin origin = secrets_origin(session, command->entry);
+    const uint64_t last = seen_get(session->trust.seen, seen_key(SEEN_RECIPIENTS, draft->name.text, ""));
+    if (!gate_is_adopted(&session->signer, &origin) ||
+        (last && seen_get(session->trust.seen, key_of_recipients(draft)) == last))
+        return COMMAND_DONE;
+    json_auto_t *nodes = list_nodes(&draft->nodes, false);
+    AUTO_FREE char *names = result_join(nodes, SIZE_MAX);
+    print_notice("%s: %s chose its nodes: %s", draft->name.text, origin.author, names);
+    return confirm(command->line)
+               ? COMMAND_DONE
+               : print_failure("secret %s was not set: check those nodes and add --yes, or choose them "
+                               "yourself with --node, --where or --all",
+                               draft->name.text);
+}
+
 static int choose_nodes(const struct secret_command *command, struct draft *draft, json_t *left_out)
 {
     const struct secret *present = command->entry ? table_job_secret(command->entry) : NULL;
@@ -208,7 +240,7 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
     if (!draft->nodes.count)
         return print_failure("secret %s was not set: check the nodes above, then add --yes",
                              draft->name.text);
-    return COMMAND_DONE;
+    return is_inherited ? confirm_foreign_choice(command, draft) : COMMAND_DONE;
 }
 
 // Warns of the nodes that have the present value, and that the new selection leaves out.
@@ -236,6 +268,9 @@ int secret_set(struct secret_command *command)
     RETURN_IF_ERROR(secret_input_read(command, &draft.value));
     RETURN_IF_ERROR(draft_sign(&draft, &command->session));
     RETURN_IF_ERROR(session_put(&command->session));
+    struct seen_versions *seen = command->session.trust.seen;
+    seen_raise(seen, seen_key(SEEN_RECIPIENTS, draft.name.text, ""), draft.secret.stamp);
+    seen_raise(seen, key_of_recipients(&draft), draft.secret.stamp);
 
     json_auto_t *nodes = list_nodes(&draft.nodes, false);
     AUTO_FREE char *sealed = secrets_join(nodes);
