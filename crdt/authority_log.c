@@ -118,9 +118,11 @@ static void operator_apply(struct authority_log *log, const struct authority_log
 }
 
 // Returns true if the active chain should follow `a` instead of `b`, where both entries have the same parent
-// (a fork).
+// (a fork). A host that has refused an entry can deliver it at any time, so its replacement must win.
 static bool entry_beats(const struct authority_log_entry *a, const struct authority_log_entry *b)
 {
+    if (a->entry.superseded_count != b->entry.superseded_count)
+        return a->entry.superseded_count > b->entry.superseded_count;
     bool a_revokes = authority_log_entry_revokes(a), b_revokes = authority_log_entry_revokes(b);
     if (a_revokes != b_revokes)
         return a_revokes;

@@ -6,10 +6,10 @@
 // voters and settings. The network process and the runner each verify their own copy.
 //
 // A fork (two entries with the same parent) proves that the root key was used in two places independently.
-// All branches are stored. At the fork point the active chain follows the entry that revokes a key, or else
-// the lower record id, so a branch cannot win by growing. Revocations on every branch apply, and has_fork
-// stays set until a checkpoint chooses a branch and makes the others void (root_keys.h). A void entry has no
-// effect.
+// All branches are stored. At the fork point the active chain follows the entry that supersedes the other,
+// or else the one that revokes a key, or else the lower record id, so a branch cannot win by growing.
+// Revocations on every branch apply, and has_fork stays set until a checkpoint chooses a branch and makes the
+// others void (root_keys.h). A void entry has no effect.
 //
 // Everything signed by a revoked key is invalid, whatever its stamp, except the records listed in the
 // revocation. This rules out backdating. If a key is revoked several times, only records on every list stay

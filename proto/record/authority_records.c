@@ -136,6 +136,7 @@ static void entry_write(const void *in, struct arena *scratch, void *message)
 static const struct codec_field ENTRY_FIELDS[] = {
     CODEC_NUMBER(1, struct authority_entry, number, 1, INT32_MAX),
     CODEC_ID(2, struct authority_entry, previous),
+    CODEC_NUMBER(8, struct authority_entry, superseded_count, 0, INT32_MAX),
 };
 static const struct codec_record ENTRY = {AUTHORITY_RECORD(ENTRY_FIELDS, struct authority_entry, entry),
                                           .read = entry_read, .write = entry_write};

@@ -70,6 +70,9 @@ enum authority_change {
 struct authority_entry {  // envelope kind 0x02, signed by a root key
     uint64_t number;      // 1 more than the previous entry; a checkpoint skips to the start of a term
     struct hash previous; // record id of the previous entry, or of genesis for entry 1
+    // How many other entries with this parent the signer has sent before. The highest count wins their fork.
+    // It is 0 unless the root keys are ranked, because older versions reject the field.
+    uint32_t superseded_count;
     enum authority_change change;
     struct { // AUTHORITY_OPERATOR
         struct public_key key;

@@ -275,6 +275,8 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
             node_id_of(entry.change == AUTHORITY_OPERATOR ? &entry.operator_.key : &entry.revoke.key);
         if (entry.change == AUTHORITY_OPERATOR)
             seen_raise_number(seen, seen_key_of_id(SEEN_GRANT, &id), entry.number);
+        if (entry.change == AUTHORITY_CHECKPOINT)
+            seen_raise_number(seen, seen_key(SEEN_ROTATION, "", ""), (uint64_t)entry.checkpoint.at_ms);
         if (entry.change == AUTHORITY_REVOKE && !entry.revoke.more)
             seen_raise(seen, seen_key_of_id(SEEN_REVOCATION, &id), 1);
     } else if (!table_record_read(&envelope, &arena, &fields) && kind_of(&fields)) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "crdt/fair_share.h"
+#include "crdt/root_keys.h"
 #include "crdt/table_record.h"
 #include "node/cli/client/shown_versions.h"
 #include "node/cli/client/sign.h"
@@ -79,10 +80,16 @@ void gate_remember_printed(const struct trust *trust, struct bytes record)
         seen_raise(trust->seen, seen_key(SEEN_PRINTED, fields.namespace_name, fields.name), fields.stamp);
 }
 
+bool gate_is_tainted(const struct authority_log *log, const struct definition *job)
+{
+    return job->version > 1 && root_keys_find_undoing(log, job->authority_number);
+}
+
 struct gate_origin gate_origin_of_base(const struct trust *trust, const struct trust_definition *version)
 {
     const struct definition *job = &version->definition;
     struct gate_origin origin = gate_origin_of_job(trust, version);
+    origin.is_tainted = gate_is_tainted(&trust->log, job);
     origin.is_outdated |=
         job->stamp < seen_get(trust->seen, seen_key(SEEN_PRINTED, job->namespace_name, job->name));
     return origin;
@@ -147,7 +154,7 @@ static void warn_of_files(const struct gate_origin *origin, const struct content
 bool gate_has_doubt(const struct gate_origin *origin)
 {
     return origin->is_denied || origin->is_outdated || origin->is_unproven || origin->is_restricted ||
-           origin->claim || origin->unseen.size_bytes;
+           origin->is_tainted || origin->claim || origin->unseen.size_bytes;
 }
 
 bool gate_warn(const struct gate_origin *origin)
@@ -161,6 +168,9 @@ bool gate_warn(const struct gate_origin *origin)
     if (origin->is_unproven)
         print_notice("warning: the agent chose %s, by %s, which may not be the one that you mean",
                      origin->subject, origin->author);
+    if (origin->is_tainted)
+        print_notice("warning: %s, by %s, may hold changes by the thief of the root key", origin->subject,
+                     origin->author);
     if (origin->claim)
         print_notice("warning: only the agent says that %s", origin->claim);
     if (origin->is_restricted)

@@ -30,6 +30,7 @@ struct gate_origin {                  // the verified record that the content wa
     bool has_namesake;  // the user's words fit another record too; that is a doubt unless the user is the
                         // author
     bool is_restricted; // an export or edit may be taking the job out of its author's limits
+    bool is_tainted;    // see gate_is_tainted()
     bool is_named;      // an argument of the command is the record's id, so doubts are only printed
 };
 
@@ -39,6 +40,9 @@ struct gate_origin {                  // the verified record that the content wa
 // Returns the origin for a record of `signer`. The caller adds the subject and further doubts.
 struct gate_origin gate_origin_of(const struct trust *trust, const struct node_id *signer,
                                   const struct record_id *id, enum permission permission);
+// Returns true if the version is an edit that was signed while a root key's thief had entries in force. It
+// outlasts the rotation, with whatever the thief had changed before.
+bool gate_is_tainted(const struct authority_log *log, const struct definition *job);
 // Returns the origin for a definition that the agent presents as the current version of its job.
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version);
 // The same for a version whose command an edit copies. That is also outdated if the user has printed a later

@@ -110,6 +110,19 @@ bool trust_lacks_grant(const struct trust *trust, const struct authority_log_ope
            operator_->grants[operator_->grant_count - 1].number < own;
 }
 
+int64_t trust_last_rotation_ms(const struct trust *trust)
+{
+    return (int64_t)seen_get(trust->seen, seen_key(SEEN_ROTATION, "", ""));
+}
+
+bool trust_lacks_rotation(const struct trust *trust)
+{
+    int64_t latest_ms = 0;
+    for (size_t i = 0; i < trust->log.entry_count; i++)
+        latest_ms = MAX_OF(latest_ms, trust->log.entries[i]->entry.checkpoint.at_ms);
+    return latest_ms < trust_last_rotation_ms(trust);
+}
+
 bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen)
 {
     const uint64_t term = seen->number - seen->number % LIMIT_AUTHORITY_TERM_SPAN;

@@ -39,6 +39,10 @@ const struct authority_log_operator *trust_find_lost_revocation(const struct tru
                                                                 const struct authority_log_operator *last);
 // Returns true if the log lacks the last grant that the user has signed for a valid key.
 bool trust_lacks_grant(const struct trust *trust, const struct authority_log_operator *operator_);
+// Returns the signing time of the last checkpoint that the user has sent to any agent, or 0.
+int64_t trust_last_rotation_ms(const struct trust *trust);
+// Returns true if the log has neither that checkpoint nor a later one. It would void all newer entries.
+bool trust_lacks_rotation(const struct trust *trust);
 // Saves the log's last entry as one that every agent must have from now on. Returns a command_status.
 int trust_remember_head(const struct trust *trust) WARN_UNUSED;
 

@@ -6,6 +6,7 @@
 #include "crdt/fair_share.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/run_counts.h"
+#include "node/cli/client/sign_gate.h"
 #include "node/cli/doctor/fail_check.h"
 #include "node/cli/doctor/key_check.h"
 #include "node/cli/doctor/late_check.h"
@@ -48,6 +49,7 @@ static int add_job(void *context, const struct job_view *view)
     struct job_facts *facts = APPEND(survey->jobs, survey->count, survey->capacity);
     facts_init(facts, survey->doctor, view);
     facts->is_restricted = share_key_is_restricted(&survey->trust.log, &view->signed_.signer_id);
+    facts->is_tainted = gate_is_tainted(&survey->trust.log, definition);
     facts->has_outline = has_outline(&survey->trust, view);
     for (size_t i = 0; definition_allows_workers(definition) && i < definition->trigger_count; i++)
         for (size_t k = 0; k < definition->triggers[i].job_count; k++)
@@ -385,6 +387,18 @@ static void check_outlines(const struct survey *survey)
     }
 }
 
+static void check_tainted(const struct survey *survey)
+{
+    for (const struct job_facts *facts = survey->jobs; facts < survey->jobs + survey->count; facts++) {
+        if (!facts->is_tainted)
+            continue;
+        report_add(&survey->doctor->report, &(struct report_finding){.kind = "key"},
+                   "%s was edited under key changes that are now void, so it may keep a thief's command",
+                   name_short_job(facts->job));
+        report_advise(&survey->doctor->report, REASON_ADVICE_REVIEW_JOB, name_short_job(facts->job));
+    }
+}
+
 static int examine_all(struct survey *survey)
 {
     if (survey->count)
@@ -396,6 +410,7 @@ static int examine_all(struct survey *survey)
     if (survey->count)
         examine_fleet(survey);
     check_outlines(survey);
+    check_tainted(survey);
     key_check_all(survey->doctor, survey->line, &survey->trust);
     examine_streams(survey);
     return COMMAND_DONE;

@@ -29,6 +29,7 @@ struct job_facts {
     int64_t last_due_ms, next_ms;
     uint64_t version, output_limit_bytes;
     bool has_outline;
+    bool is_tainted;    // gate_is_tainted()
     bool is_restricted; // the key that has signed it
     int64_t changed_ms; // when the job's current definition was signed
     uint32_t keep_runs;

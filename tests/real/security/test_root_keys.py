@@ -45,7 +45,7 @@ class RootKeys(Desk):
         return self.one.ask("key", "log")[-1]["id"][:16]
 
     def key_findings(self):
-        return [row["command"] for row in self.one.ask("doctor", status=None)["findings"] if row["kind"] == "key"]
+        return [row["command"].split(" --dir ")[0] for row in self.one.ask("doctor", status=None)["findings"] if row["kind"] == "key"]
 
     def await_status(self, node, code, is_wanted=True):
         def holds():
@@ -166,6 +166,50 @@ class RootKeys(Desk):
         notices = " ".join(self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr.split())
         self.assertIn("edited job backup", notices)
         self.assertNotIn("job other", notices)
+        self.await_recovery_of(self.one)
+        self.assertEqual(self.key_findings(), ["katydid history backup --diff"])
+        self.one.run("set", "other", "--note", "later")
+        self.assertIn("planted", self.one.run("set", "backup", "--note", "later", status=fleet.FAILED).stderr)
+        self.one.run("set", "backup", "--shell", "true", *ACCEPT)
+        self.assertEqual(self.key_findings(), [])
+
+    def test_a_refused_rotation_must_be_repeated(self):
+        self.one.operator("bob")
+        self.one.operator("carl")
+        rotate = "key", "rotate", "root", "--root", self.recovery, *ACCEPT
+        held = self.withhold(*rotate)
+        self.one.run("key", "revoke", "carl", "--force")
+        self.assertIn("key rotate", self.one.run("key", "revoke", "bob", status=fleet.FAILED).stderr)
+        self.assertEqual(self.key_findings(), ["katydid key rotate root --root FILE"])
+        self.one.run(*rotate)
+        self.one.run("key", "revoke", "bob")
+        self.hand_in(held)
+        self.assertEqual([self.states()[name] for name in ("bob", "carl")], ["revoked"] * 2)
+        self.assertEqual(self.key_findings(), ["katydid key log"])  # for the void rotation
+
+    def test_a_refused_change_displaces_no_later_one(self):
+        self.one.operator("bob")
+        self.one.operator("carl")
+        held = self.withhold("key", "revoke", "carl")  # among equals, a revocation wins a fork
+        self.one.run("key", "grant", "bob", "--namespace", "lab", "--force")
+        self.hand_in(held)
+        self.assertEqual({row["name"]: row["namespaces"] for row in self.one.ask("key", "list")}["bob"], ["lab"])
+        self.assertEqual(self.states()["carl"], "revoked")
+
+    def test_a_rotation_keeps_the_order_of_grants_and_names_an_undone_expiry(self):
+        self.one.operator("carl")
+        entry = self.head()
+        self.grant_thief(self.one)
+        self.one.operator("bob")
+        grant = self.head()
+        self.one.run("key", "grant", "bob", "--namespace", "lab")
+        narrowing = self.head()
+        self.one.run("key", "grant", "carl", "--expires", "1s")
+        notices = self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry, "--keep", narrowing, "--keep", grant).stderr
+        self.await_recovery_of(self.one)
+        self.assertEqual({row["name"]: row["namespaces"] for row in self.one.ask("key", "list")}["bob"], ["lab"])
+        self.assertIn("change of carl is undone", notices)
+        self.assertNotIn("bob", notices)
 
     def test_no_root_key_signs_with_a_shared_key_directory(self):
         os.chmod(self.fleet.keys, 0o777)
@@ -214,7 +258,7 @@ class RootKeys(Desk):
         self.one.operator("bob")
         rotate = "key", "rotate", "root", "--root", self.recovery, "--head", self.head()
         self.one.run("key", "grant", "bob", "--namespace", "lab")
-        self.assertIn("your change of bob is undone", self.one.run(*rotate).stderr)
+        self.assertIn("the last change of bob is undone", self.one.run(*rotate).stderr)
 
     def test_a_revocation_on_a_node_that_lacks_an_expiry_keeps_that(self):
         self.one.operator("bob")

@@ -144,6 +144,8 @@ static void draw_item(struct world *world, struct random *random)
     struct authority_entry entry = move->entry;
     entry.revoke.stamp = world->count; // no two entries are the same
     entry.operator_.granted_ms = fresh;
+    entry.superseded_count = (uint32_t)random_below(random, 2);
+    entry.checkpoint.at_ms = (int64_t)random_below(random, 3);
     struct item *item = sign(world, move->signer, parent, entry);
     item->is_authorized = parent->is_authorized && move->is_authorized;
     item->root = entry.change == AUTHORITY_CHECKPOINT ? fresh : parent->root;
@@ -154,14 +156,21 @@ static bool descends(const struct item *item, const struct item *from)
     return item && (item == from || descends(item->parent, from));
 }
 
+static bool is_higher(const struct item *a, const struct item *b)
+{
+    if (a->entry.number != b->entry.number)
+        return a->entry.number > b->entry.number;
+    if (a->entry.checkpoint.at_ms != b->entry.checkpoint.at_ms)
+        return a->entry.checkpoint.at_ms > b->entry.checkpoint.at_ms;
+    return memcmp(&a->id, &b->id, HASH_SIZE) > 0;
+}
+
 // Returns the highest checkpoint, or else the first entry.
 static const struct item *find_anchor(const struct world *world)
 {
     const struct item *best = world->items;
     for (const struct item *item = best; item < world->items + world->count; item++)
-        if (item->is_authorized && item->entry.change == AUTHORITY_CHECKPOINT &&
-            (item->entry.number > best->entry.number ||
-             (item->entry.number == best->entry.number && memcmp(&item->id, &best->id, HASH_SIZE) > 0)))
+        if (item->is_authorized && item->entry.change == AUTHORITY_CHECKPOINT && is_higher(item, best))
             best = item;
     return best;
 }

@@ -229,19 +229,36 @@ int key_root_open(const struct command_line *line, const struct trust *trust, bo
             "no root key in %s: run this command on the machine that has the key, or pass --root FILE",
             trust->keys);
     const struct authority_log_head head = authority_log_get_head(&trust->log);
-    if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
+    if (trust_lacks_rotation(trust)) {
+        print_notice(
+            "warning: the agent lacks your last `key rotate`; a host that has kept it can still undo "
+            "all that the root key signs from now on");
+        if (!command_line_has(line, "force") && !gate_ask("sign anyway?"))
+            return print_failure("nothing was signed; repeat `katydid key rotate` first. To revoke a key "
+                                 "before that, add --force");
+    } else if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
         print_notice("warning: the agent lacks the last change that you signed with the root key");
-        if (!may_fork && !gate_ask("sign without it? When both meet, one of them is undone."))
+        if (!may_fork && !gate_ask("sign without it? That undoes it, unless it is a revocation."))
             return print_failure("nothing was signed; use a node that has that change, or confirm at a "
                                  "terminal if it is lost");
     }
     return key_root_load(path, trust, ret_root);
 }
 
-int key_root_load(const char *path, const struct trust *trust, struct key_root *ret_root)
+void key_root_follow_head(struct key_root *root, const struct trust *trust)
 {
     const struct authority_log_head head = authority_log_get_head(&trust->log);
-    *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
+    root->number = head.number;
+    root->previous = head.id.hash;
+    root->superseded_count = root_keys_in_force(&trust->log)
+                                 ? (uint32_t)seen_get(trust->seen, seen_key_of_successor(&head.id.hash))
+                                 : 0;
+}
+
+int key_root_load(const char *path, const struct trust *trust, struct key_root *ret_root)
+{
+    *ret_root = (struct key_root){0};
+    key_root_follow_head(ret_root, trust);
     RETURN_IF_ERROR(keystore_check_owner(trust->keys));
     int status = keystore_load(path, &ret_root->key);
     if (status == COMMAND_DONE)
@@ -262,6 +279,8 @@ void key_root_sign(struct key_root *root, struct authority_entry *entry, struct 
     CLEANUP(buffer_deinit) struct buffer body = {0};
     entry->number = ++root->number;
     entry->previous = root->previous;
+    entry->superseded_count = root->superseded_count;
+    root->superseded_count = 0;
     authority_entry_encode(entry, &body);
     root->previous = envelope_sign(&signer, ENVELOPE_AUTHORITY, buffer_view(&body), out).hash;
     sodium_memzero(&signer, sizeof signer);

@@ -42,13 +42,17 @@ struct key_root {
     struct keystore_key key;
     uint64_t number; // number of the last authority log entry, including those just signed with this key
     struct hash previous;
+    uint32_t superseded_count; // for the next entry
 };
 
 // Loads the root key from --root FILE, or else from root.key in the user's key directory. Prints errors to
-// stderr and returns a command_status. If the agent lacks the user's last entry, a new one would fork the log
-// and could displace that. The user must then confirm, unless `may_fork`, as for a revocation.
+// stderr and returns a command_status. If the agent lacks the user's last entry, a new one undoes that, so
+// the user must confirm, unless `may_fork`, as for a revocation. After a rotation that no agent has
+// confirmed, the user must confirm or give --force.
 int key_root_open(const struct command_line *line, const struct trust *trust, bool may_fork,
                   struct key_root *ret_root) WARN_UNUSED;
+// Makes the next entry follow the head of the log.
+void key_root_follow_head(struct key_root *root, const struct trust *trust);
 // The same for the root key or recovery key in the file `path`.
 int key_root_load(const char *path, const struct trust *trust, struct key_root *ret_root) WARN_UNUSED;
 void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed struct

@@ -1,6 +1,5 @@
 // key_copies.c - names the records that outlast a rotation although they may hold a thief's changes. An edit
 // copies all of a node or job, and is signed by a key that stays valid.
-#include "crdt/root_keys.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/revoked_changes.h"
 #include "node/cli/commands/fleet/key.h"
@@ -42,9 +41,7 @@ static void warn_of_edited_nodes(const struct session *session)
 
 static int warn_of_edited_job(void *log, const struct job_view *view)
 {
-    const struct definition *job = &view->signed_.definition;
-    if (job->version > 1 && root_keys_find_undoing(log, job->authority_number) ==
-                                ((struct authority_log *)log)->checkpoint->number)
+    if (gate_is_tainted(log, &view->signed_.definition))
         print_notice("warning: %s edited job %s under the void entries, so it keeps what the thief may have "
                      "changed before; check `katydid history %s --diff`",
                      view->signed_.signer, name_short_job(view->job), name_short_job(view->job));

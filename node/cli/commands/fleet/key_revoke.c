@@ -516,9 +516,7 @@ static int open_root(const struct command_line *line, struct revoking *revoking)
     if (own_entries_catch_up(&session->client, &session->trust) && !command_line_has(line, "force"))
         return print_failure("nothing was revoked, because that would undo your last change; use another "
                              "node, or add --force and repeat that change afterwards");
-    const struct authority_log_head head = authority_log_get_head(&session->trust.log);
-    revoking->root.number = head.number;
-    revoking->root.previous = head.id.hash;
+    key_root_follow_head(&revoking->root, &session->trust);
     return COMMAND_DONE;
 }
 

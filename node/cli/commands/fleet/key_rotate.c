@@ -163,6 +163,11 @@ static int find_entry(const struct authority_log *log, const char *option, const
 
 // ---- the keys ----
 
+struct key_rights {
+    struct node_id id;
+    struct hash digest; // of the scope and the expiry
+};
+
 struct rotation {
     struct session session;
     bool is_recovery; // the recovery key is replaced, not the root key
@@ -185,8 +190,10 @@ struct rotation {
     // list them.
     struct buffer revoked, expiring;
     // Owned: has the name that an operator had when the user revoked it or changed its scope after
-    // `accepted`. The value is true unless --keep names that change.
+    // `accepted`
     json_t *changed_names;
+    struct key_rights *rights; // owned; of each operator before the checkpoint
+    size_t rights_count;
 };
 
 static void rotation_deinit(struct rotation *rotation)
@@ -201,6 +208,7 @@ static void rotation_deinit(struct rotation *rotation)
     buffer_deinit(&rotation->revoked);
     buffer_deinit(&rotation->expiring);
     json_decref(rotation->changed_names);
+    free(rotation->rights);
 }
 
 static int open_signer(const struct command_line *line, struct rotation *rotation)
@@ -290,6 +298,9 @@ static int select_accepted(const struct command_line *line, struct rotation *rot
             "key log`, and name it with --head ENTRY");
     else
         rotation->accepted = log->chain[log->chain_count - 1];
+    const struct authority_log_entry *kept;
+    for (size_t i = 0; (text = command_line_find_nth(line, "keep", i)); i++)
+        RETURN_IF_ERROR(find_entry(log, "keep", text, &kept));
     rotation->has_other_branch = log->has_fork || rotation->accepted->is_void;
     rotation->signer.number = rotation->accepted->number;
     rotation->signer.previous = rotation->accepted->id.hash;
@@ -331,11 +342,28 @@ static const struct authority_log_entry *find_grant(const struct authority_log_e
     return from;
 }
 
+static struct key_rights rights_of(const struct authority_log_operator *key)
+{
+    const struct authority_log_grant *grant = &key->grants[key->grant_count - 1];
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct hasher hasher;
+    authority_entry_encode(
+        &(struct authority_entry){.change = AUTHORITY_OPERATOR,
+                                  .operator_ = {.scope = grant->scope, .not_after_ms = grant->not_after_ms}},
+        &body);
+    hasher_start(&hasher, "katydid-rights-1");
+    hasher_add(&hasher, body.data, body.size);
+    return (struct key_rights){key->id, hasher_finish(&hasher)};
+}
+
 static void survey_operators(const struct command_line *line, struct rotation *rotation)
 {
     const struct trust *trust = &rotation->session.trust;
     const struct authority_log_entry *ancestor = rotation->accepted;
     rotation->changed_names = json_object();
+    rotation->rights = base_alloc(trust->log.operator_count, sizeof *rotation->rights);
+    for (; rotation->rights_count < trust->log.operator_count; rotation->rights_count++)
+        rotation->rights[rotation->rights_count] = rights_of(&trust->log.operators[rotation->rights_count]);
     for (size_t i = trust->log.entry_count; i-- > 0;) {
         const struct authority_log_entry *entry = trust->log.entries[i];
         const struct node_id id = node_id_of(subject_of(entry));
@@ -348,9 +376,8 @@ static void survey_operators(const struct command_line *line, struct rotation *r
                 buffer_add(&rotation->disturbed, &id, sizeof id); // by a fork
         } else if (is_kept(line, entry) || (!entry->is_void && is_own(trust, entry))) {
             const struct authority_log_entry *grant = has_list(entry) ? find_grant(entry, entry) : NULL;
-            if (grant && !json_object_get(rotation->changed_names, grant->entry.operator_.name))
-                json_object_set_new(rotation->changed_names, grant->entry.operator_.name,
-                                    json_boolean(!is_kept(line, entry)));
+            if (grant)
+                json_object_set_new(rotation->changed_names, grant->entry.operator_.name, json_true());
         } else if (!entry->is_void && !entry->entry.revoke.more &&
                    authority_log_find_operator(&trust->log, &id)) {
             buffer_add(&rotation->disturbed, &id, sizeof id);
@@ -407,28 +434,34 @@ static void sign_again(struct rotation *rotation, const struct authority_log_ent
         key_root_sign(&rotation->signer, &copies[--count], session_add(&rotation->session));
 }
 
-// The copies precede the checkpoint, so that a grant is not newer than the records signed under it.
+static int keep_entry(const struct command_line *line, struct rotation *rotation,
+                      const struct authority_log_entry *entry)
+{
+    const struct print_text text = print_hex(&entry->id, ENTRY_ID_SIZE);
+    if (entry->entry.change == AUTHORITY_CHECKPOINT || entry->entry.revoke.more)
+        return print_usage("--keep %s: only a grant, a revocation, voters or a setting can be kept",
+                           text.text);
+    RETURN_IF_ERROR(pass_kept(line, rotation, entry));
+    const struct node_id id = node_id_of(subject_of(entry));
+    if (has_list(entry) && (entry->is_void || is_in(&rotation->disturbed, &id))) // the list may be incomplete
+        buffer_add(&rotation->expiring, &id, sizeof id);
+    else if (entry->entry.change == AUTHORITY_OPERATOR && copies_foreign_grant(line, rotation, entry))
+        return print_failure("--keep %s: that grant copies the key or the scope of %s from an earlier one "
+                             "that is not yours; leave it out, and repeat the change afterwards",
+                             text.text, entry->entry.operator_.name);
+    else
+        sign_again(rotation, entry);
+    return COMMAND_DONE;
+}
+
+// The copies precede the checkpoint, so that a grant is not newer than the records signed under it. They have
+// the order of the log, so that no grant overrides a later one.
 static int sign_kept(const struct command_line *line, struct rotation *rotation)
 {
-    const char *text;
-    for (size_t i = 0; (text = command_line_find_nth(line, "keep", i)); i++) {
-        const struct authority_log_entry *entry = rotation->accepted;
-        RETURN_IF_ERROR(find_entry(&rotation->session.trust.log, "keep", text, &entry));
-        if (entry->entry.change == AUTHORITY_CHECKPOINT || entry->entry.revoke.more)
-            return print_usage("--keep %s: only a grant, a revocation, voters or a setting can be kept",
-                               text);
-        RETURN_IF_ERROR(pass_kept(line, rotation, entry));
-        const struct node_id id = node_id_of(subject_of(entry));
-        if (has_list(entry) &&
-            (entry->is_void || is_in(&rotation->disturbed, &id))) // the list may be incomplete
-            buffer_add(&rotation->expiring, &id, sizeof id);
-        else if (entry->entry.change == AUTHORITY_OPERATOR && copies_foreign_grant(line, rotation, entry))
-            return print_failure("--keep %s: that grant copies the key or the scope of %s from an earlier "
-                                 "one that is not yours; leave it out, and repeat the change afterwards",
-                                 text, entry->entry.operator_.name);
-        else
-            sign_again(rotation, entry);
-    }
+    const struct authority_log *log = &rotation->session.trust.log;
+    for (size_t i = 0; i < log->entry_count; i++)
+        if (is_kept(line, log->entries[i]))
+            RETURN_IF_ERROR(keep_entry(line, rotation, log->entries[i]));
     return COMMAND_DONE;
 }
 
@@ -445,8 +478,9 @@ static void sign_checkpoint(struct rotation *rotation)
     const struct authority_log *log = &rotation->session.trust.log;
     const struct public_key *fresh = &rotation->successor.public_key;
     struct record_prefix voided[LIMIT_AUTHORITY_VOIDED_COUNT_MAX];
+    const int64_t at_ms = MAX_OF(clock_wall_ms(), trust_last_rotation_ms(&rotation->session.trust) + 1);
     struct authority_entry entry = {.change = AUTHORITY_CHECKPOINT,
-                                    .checkpoint = {.at_ms = clock_wall_ms(), .voided = voided}};
+                                    .checkpoint = {.at_ms = at_ms, .voided = voided}};
     entry.checkpoint.keys = rotation->is_recovery
                                 ? (struct root_keys){root_keys_in_force(log)->root, *fresh}
                                 : (struct root_keys){*fresh, rotation->signer.key.public_key};
@@ -574,6 +608,13 @@ static void print_rotated(const struct rotation *rotation, const json_t *rows, b
         print_line("if a valid entry is not yours, repeat this with --head and the last entry before it");
 }
 
+static bool has_other_rights(const struct rotation *rotation, const struct authority_log_operator *key)
+{
+    const struct key_rights after = rights_of(key),
+                            *before = FIND_BY(rotation->rights, rotation->rights_count, id, &key->id);
+    return !before || !hash_equal(&before->digest, &after.digest);
+}
+
 static void warn_of_revived(const struct rotation *rotation)
 {
     const struct authority_log *log = &rotation->session.trust.log;
@@ -588,8 +629,9 @@ static void warn_of_revived(const struct rotation *rotation)
             print_notice("warning: %s was revoked, and is valid again; unless the thief did that, run "
                          "`katydid key revoke %s` now",
                          key->name, key->name);
-        else if (!key->is_revoked && json_is_true(json_object_get(rotation->changed_names, key->name)))
-            print_notice("warning: your change of %s is undone; check `katydid key list`, and repeat it",
+        else if (!key->is_revoked && has_other_rights(rotation, key))
+            print_notice("warning: the last change of %s is undone; check `katydid key list`, and repeat it "
+                         "if it was yours",
                          key->name);
 }
 
@@ -622,7 +664,8 @@ int key_replace(const struct command_line *line, bool is_recovery)
     sign_expiries(&rotation);
     const int status = session_put(session);
     if (status != COMMAND_DONE) {
-        print_notice("the new key is in %s; keep it until `katydid key log` shows whether it is in force",
+        print_notice("the agent can still deliver this change: repeat the command, and until that succeeds, "
+                     "keep the new key %s",
                      rotation.pending_path);
         return status;
     }

@@ -133,7 +133,7 @@ static struct gate_origin find_inherited(const struct plan *plan, const struct j
     if (wanted->webhook.gateways || (is_copy && !plan->revert))
         return origin;
     gate_warn(&origin);
-    origin.is_denied = origin.is_outdated = false;
+    origin.is_denied = origin.is_outdated = origin.is_tainted = false;
     return origin;
 }
 
