@@ -298,14 +298,19 @@ static bool wait_for_work(struct store *store, struct request_list *writes, stru
     return keep_running;
 }
 
-// Answers the new queries, and one of those that scan a job's history for anti-entropy. These come in dozens
-// and take up to tens of milliseconds each, and the writes and queries of a takeover must not wait for them
-// all.
+static bool is_scan(const struct effect_query *query)
+{
+    return query->kind == EFFECT_QUERY_DIGESTS || query->kind == EFFECT_QUERY_IDS ||
+           query->kind == EFFECT_QUERY_OPEN;
+}
+
+// Answers the new queries, and one of those that scan a job's history, for anti-entropy or for open claims.
+// These come in dozens and take tens of milliseconds each, and no claim or takeover must wait for them all.
 static void answer_queries(struct store *store, struct request_list *queries)
 {
     struct request *request;
     while ((request = request_pop(queries))) {
-        if (request->query.kind == EFFECT_QUERY_DIGESTS || request->query.kind == EFFECT_QUERY_IDS) {
+        if (is_scan(&request->query)) {
             request_add(&store->scans, request);
             continue;
         }
