@@ -276,6 +276,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     memcpy(record->envelope, envelope.data, envelope.size);
     if (fields->kind == TABLE_RECORD_DEFINITION) {
         record->wildcard_bytes = count_wildcard_bytes(&fields->body.definition);
+        record->task_count = (uint16_t)fields->body.definition.batch.count;
         record->names_last_good = !hash_is_zero(&fields->body.definition.fallback);
     }
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)

@@ -47,6 +47,7 @@ struct table_record {
     uint32_t trigger_weight; // see table_record_weigh()
     uint16_t wildcard_bytes; // in the name patterns of a definition, each from its first wildcard on
     uint16_t run_count;      // that a run request asks for
+    uint16_t task_count;     // in a chunk of a batch
     uint8_t kind;            // enum table_record_kind
     uint8_t permission;      // enum permission, as of the last check against the authority log
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers

@@ -5,7 +5,8 @@
 #include "crdt/scope_match.h"
 #include "crdt/table_job_merge.h"
 
-enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096, RUN_BYTES = 2048, BURST_S = 2, WAITING_FACTOR = 16 };
+enum { CEILING_FACTOR = 4, BURST_S = 2, WAITING_FACTOR = 16 };
+enum { WILDCARD_FACTOR = 4096, RUN_BYTES = 2048, TASK_BYTES = 64, SECRET_BYTES = 16384 }; // see use_of()
 
 struct charge {
     struct tree_node by_owner; // must be the first member
@@ -57,12 +58,16 @@ void table_shares_clear(struct table_shares *shares)
 // bytes bounds the work of matching a name against all patterns of a key, however it spreads them over jobs.
 // A one-off job counts as no trigger, so its least size bounds how many jobs one revocation has to stop.
 // Each run that a request asks for becomes a row in memory, which can stay as long as the request.
+// Listings count each task of a batch, and many commands verify all secrets, also after a revocation.
 static struct share_amount use_of(const struct table_record *record)
 {
     const bool is_one_off = record->kind == TABLE_RECORD_DEFINITION && record->expires_ms;
-    const uint64_t size = MAX_OF(record->size, is_one_off * (uint32_t)TABLE_SHARES_ONE_OFF_BYTES);
-    return (struct share_amount){1, size + (uint64_t)record->wildcard_bytes * WILDCARD_FACTOR +
-                                        (uint64_t)record->run_count * RUN_BYTES};
+    const uint32_t least = record->kind == TABLE_RECORD_SECRET ? SECRET_BYTES
+                           : is_one_off                        ? TABLE_SHARES_ONE_OFF_BYTES
+                                                               : 0;
+    const uint64_t work = (uint64_t)record->wildcard_bytes * WILDCARD_FACTOR +
+                          (uint64_t)record->run_count * RUN_BYTES + (uint64_t)record->task_count * TASK_BYTES;
+    return (struct share_amount){1, MAX_OF(record->size, least) + work};
 }
 
 static void insert(struct table_shares *shares, struct charge *charge)

@@ -36,7 +36,26 @@ static int by_age(const void *left, const void *right)
     return (a->requested_ms < b->requested_ms) - (a->requested_ms > b->requested_ms);
 }
 
-// Lists the transient jobs that are not cancelled, with one item for all chunks of a batch.
+static int by_name(const void *left, const void *right)
+{
+    return strcmp(((const struct one_off_item *)left)->name, ((const struct one_off_item *)right)->name);
+}
+
+// Sorts the items by name, and keeps the newest of each. A key can sign tens of thousands.
+static void merge_namesakes(struct one_off_work *work)
+{
+    size_t count = 0;
+    qsort(work->items, work->count, sizeof *work->items, by_name);
+    for (const struct one_off_item *item = work->items; item < work->items + work->count; item++) {
+        if (!count || by_name(&work->items[count - 1], item) != 0)
+            work->items[count++] = *item;
+        else if (item->requested_ms > work->items[count - 1].requested_ms)
+            work->items[count - 1] = *item;
+    }
+    work->count = count;
+}
+
+// Lists the transient jobs that are not cancelled by name, with one item for all chunks of a batch.
 static void list_candidates(struct client *client, struct one_off_work *work)
 {
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .tasks = true});
@@ -46,15 +65,11 @@ static void list_candidates(struct client *client, struct one_off_work *work)
             .is_batch = row->is_task, .requested_ms = row->due_ms, .expires_ms = row->last_due_ms};
         snprintf(item.name, sizeof item.name, "%.*s",
                  (int)strlen(row->job) - (item.is_batch ? TRANSIENT_SUFFIX_SIZE : 0), row->job);
-        struct one_off_item *known = FIND_BY(work->items, work->count, name, &item.name);
-        if (!known)
-            *APPEND(work->items, work->count, work->capacity) = item;
-        else if (item.requested_ms > known->requested_ms)
-            *known = item;
+        *APPEND(work->items, work->count, work->capacity) = item;
     }
     work->is_listed = client_has_answer(client);
     if (work->count)
-        qsort(work->items, work->count, sizeof *work->items, by_age);
+        merge_namesakes(work);
 }
 
 static void count_batch(struct one_off_item *item, const struct control_batch *batch)
@@ -73,10 +88,13 @@ static void count_batches(struct client *client, struct one_off_work *work)
     if (!FIND_BY(work->items, work->count, is_batch, &(bool){true}))
         return;
     client_send(client, &(struct control_request){.kind = CONTROL_BATCHES});
-    for (struct control_reply reply; client_next(client, CONTROL_REPLY_BATCH, &reply);)
-        for (struct one_off_item *item = work->items; item < work->items + work->count; item++)
-            if (item->is_batch && strcmp(item->name, reply.is.batch.batch) == 0)
-                count_batch(item, &reply.is.batch);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_BATCH, &reply);) {
+        struct one_off_item key = {0};
+        snprintf(key.name, sizeof key.name, "%s", reply.is.batch.batch);
+        struct one_off_item *item = bsearch(&key, work->items, work->count, sizeof key, by_name);
+        if (item && item->is_batch)
+            count_batch(item, &reply.is.batch);
+    }
 }
 
 static uint32_t *counter_of(struct one_off_item *item, const struct control_run *row)
@@ -147,6 +165,8 @@ void one_off_fetch(const struct client *origin, struct one_off_work *work)
     list_candidates(&client, work);
     until_ms = clock_now_ms() + TIMEOUT_MS;
     count_batches(&client, work);
+    if (work->count)
+        qsort(work->items, work->count, sizeof *work->items, by_age);
     for (size_t i = 0; i < work->count; i++) {
         struct one_off_item item = work->items[i];
         if (!item.is_batch && clock_now_ms() < until_ms)

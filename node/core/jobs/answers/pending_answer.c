@@ -219,6 +219,8 @@ static const char *explain_truncation(const struct answer *answer)
         return "";
     if (answer->kind == CONTROL_STATUS)
         return "not all batches were checked in time; see `katydid batches`";
+    if (answer->kind == CONTROL_QUEUE)
+        return "more runs of a restricted key wait for offline nodes than are counted here";
     return answer->kind == CONTROL_WHY
                ? "the event log has too many entries around that time; some are left out"
                : "too many runs in one millisecond to list; query one job at a time";

@@ -39,15 +39,29 @@ struct node_cause { // starts a run on each node of the job
     uint64_t stamp;
 };
 
+// A restricted key can have a thousand triggers for each of its events, and all are listed in one step.
+enum { RESTRICTED_CAUSE_COUNT_MAX = 4096 };
+
 struct node_causes {
     struct node_cause *items; // owned
     size_t count, capacity;
+    struct share_accounts restricted; // the count for each such key that has signed a job
+    bool is_truncated;
 };
 
-static void add_cause(const struct api *api, struct node_causes *causes, struct node_cause cause)
+// Returns false if the job's signer has too many causes to list.
+static bool add_cause(const struct api *api, struct node_causes *causes, struct node_cause cause)
 {
+    const struct share_owner signer = share_owner_of_key(&api->self->authority, &cause.job->spec.signer);
+    if (share_used(&causes->restricted, &signer.id).count >= RESTRICTED_CAUSE_COUNT_MAX) {
+        causes->is_truncated = true;
+        return false;
+    }
+    if (signer.class != SHARE_UNRESTRICTED)
+        share_charge(&causes->restricted, &signer, SHARE_ONE);
     if (!recovery_cancels_cause(api->ingest->schedule, cause.job, cause.stamp))
         *APPEND(causes->items, causes->count, causes->capacity) = cause;
+    return true;
 }
 
 static void add_causes_of(const struct api *api, struct node_causes *causes, const struct job *job)
@@ -57,19 +71,21 @@ static void add_causes_of(const struct api *api, struct node_causes *causes, con
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(&self->table, job->name, RUN_REQUEST_RUN, row));)
         if (row->body.not_after_ms > self->wall_ms && row->body.incarnation == job->incarnation &&
-            !table_run_request_is_denied(row))
-            add_cause(api, causes,
-                      (struct node_cause){job,
-                                          {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
-                                          row->body.stamp});
+            !table_run_request_is_denied(row)) {
+            const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                             .cause = row->record->id.hash};
+            if (!add_cause(api, causes, (struct node_cause){job, key, row->body.stamp}))
+                return;
+        }
     for (uint16_t i = 0; i < job->trigger_count; i++)
         for (size_t k = 0;
              trigger_by_number(definition, i)->kind == DEFINITION_EVENT && k < self->events.count; k++) {
             const struct event_set_item *event = self->events.items[k];
             if (event->expires_ms > self->wall_ms && event->stamp > jobs_since(job, i) &&
-                event_trigger_matches(self, definition, trigger_by_number(definition, i), event))
-                add_cause(api, causes,
-                          (struct node_cause){job, {.trigger = i, .cause = event->id.hash}, event->stamp});
+                event_trigger_matches(self, definition, trigger_by_number(definition, i), event) &&
+                !add_cause(api, causes,
+                           (struct node_cause){job, {.trigger = i, .cause = event->id.hash}, event->stamp}))
+                return;
         }
 }
 
@@ -117,13 +133,15 @@ static void list_for_node(struct api *api, const struct answer *answer, const st
     }
 }
 
-static void list_offline(struct api *api, const struct answer *answer, const struct node_id *nodes,
+static void list_offline(struct api *api, struct answer *answer, const struct node_id *nodes,
                          size_t node_count)
 {
     struct node_causes causes = {0};
     for (size_t i = 0; i < api->jobs->count; i++)
         if (api_count_offline(api, api->jobs->items[i]))
             add_causes_of(api, &causes, api->jobs->items[i]);
+    share_deinit(&causes.restricted);
+    answer->is_truncated = causes.is_truncated;
     if (!causes.count)
         return;
     qsort(causes.items, causes.count, sizeof *causes.items, by_stamp);

@@ -1,0 +1,63 @@
+# test_record_floods.py - a restricted key's records are bounded by the work that they cause in other people's commands.
+import contextlib
+import os
+import time
+
+import control
+import fleet
+import fleet_case
+import test_history_forgery as forgery
+
+DEFINITION, SECRET, EVENT = 0x20, 0x24, 0x50
+REQUEST_SIZE = 100
+
+
+class Floods(fleet_case.FleetCase):
+    sign, put = forgery.Forgery.sign, forgery.Forgery.put
+
+    def setUp(self):
+        self.node, self.stamp = self.fleet.first_node(), 0
+        self.key_file = self.node.operator("guest", "--namespace", "lab", *fleet.USER)
+        self.number = self.node.status()["authority_number"]
+        self.job = {1: b"lab", 3: 1, 4: 1, 7: 1, 9: self.number, 21: b"UTC", 31: b"true", 32: fleet.USER[1].encode()}
+
+    def flood(self, make, count):
+        """Submits `count` records of make(number). Returns how many came before the request that is refused."""
+        for first in range(0, count, REQUEST_SIZE):
+            records = [make(number)[0] for number in range(first, first + REQUEST_SIZE)]
+            with contextlib.closing(control.Client(self.node)) as client:
+                if client.ask(forgery.encode({1: control.PUT_RECORDS, 4: records}))[0]:
+                    return first
+        return count
+
+    def assert_is_named(self):
+        self.assertIn("guest has used up its share of the job table", " ".join(self.node.run("status", status=None).stdout.split()))
+
+    def test_secrets(self):
+        def secret(number):
+            return self.sign(SECRET, {1: b"lab", 2: b"s%d" % number, 3: 1, 4: 1, 6: self.number, 10: b"k" * 32, 11: [b"r" * 64], 12: b"c" * 80}, 5)
+        self.assertEqual(self.flood(secret, 4200), 4000)
+        self.assert_is_named()
+        self.node.run("secret", "set", "db", "--all", stdin="value")
+
+    def test_tasks(self):
+        tasks, hour = [forgery.encode({1: 1 + number}) for number in range(256)], int(time.time()) // 3600 + 48
+        common = self.job | {100: 4, 101: 256, 620: b"b", 621: 1, 623: 256, 624: int(time.time() * 1000), 625: tasks}
+        count = self.flood(lambda number: self.sign(DEFINITION, common | {2: b"b.%08x.tmp%d" % (number, hour)}, 5, 8), 4200)
+        self.assertIn(count, range(3000, 4096))
+        self.assert_is_named()
+
+    def test_runs_that_wait_for_an_offline_node(self):
+        self.fleet.join("laptop", self.node, "--worker").stop()
+        self.node.add("own", "--event", "lab/e", "--spread", "all", "--node", "laptop", "--", "true")
+        triggers = [forgery.encode({1: 4, 7: b"lab/e", 12: 1 + number}) for number in range(16)]
+        for name in b"a", b"b":  # on every worker
+            self.put(DEFINITION, self.job | {2: name, 20: triggers, 50: 1, 430: 1, 150: [b"one"]}, 5, 8)
+        self.flood(lambda _: self.sign(EVENT, {1: b"lab", 2: b"e", 3: os.urandom(16), 5: int(time.time() * 1000) + 3600000, 7: self.number}, 4), 200)
+        listing = fleet.wait_until(lambda: (done := self.node.run("queue", status=None)) and "laptop" in done.stdout and done, 60, "the worker is offline")
+        self.assertIn(f"{4096 + 200}", listing.stdout)
+        self.assertIn("than are counted", listing.stderr)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
