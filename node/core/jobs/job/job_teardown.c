@@ -23,6 +23,7 @@ static void job_free(struct job *job)
     jobs_clear_problem(job);
     outcomes_reset(job);
     free(job->chunk);
+    free(job->cancellations);
     free(job->task_states);
     free(job->path_warning);
     free(job->vote_problem);
@@ -45,7 +46,6 @@ void jobs_deinit(struct jobs *jobs)
 {
     free(jobs->deferred);
     free(jobs->grouped);
-    free(jobs->cancellations.items);
     outliers_deinit(&jobs->outliers);
     for (size_t i = 0; i < jobs->count; i++)
         job_free(jobs->items[i]);

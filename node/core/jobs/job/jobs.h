@@ -322,6 +322,8 @@ struct job {
     WRITTEN_BY(lost_requests, struct lost_requests *, lost);    // owned; opaque; usually NULL
     // Owned; what is cached about a chunk of a batch, or NULL
     WRITTEN_BY(chunk_tally, struct chunk_cache *, chunk);
+    // Owned; opaque; NULL unless the job has had cancellations
+    WRITTEN_BY(cancellations, struct cancellation_index *, cancellations);
     // Owned; one for each of the SPREAD_COUNT_MAX places of a chunk, or NULL if no task has been changed
     WRITTEN_BY(task_changes, struct jobs_task_state *, task_states);
     WRITTEN_BY(task_changes, int64_t, task_states_until_ms);     // Unix time at which they are derived again
@@ -351,12 +353,6 @@ struct jobs {
     int64_t unpinned_ms; // Unix time up to which 1.0.0 has pruned even the runs of valid events and requests
     struct owners owners;
     struct outliers outliers;
-    struct jobs_cancellations { // see scheduler/cancellations.h
-        char job[NAME_JOB_SIZE];
-        uint64_t incarnation, generation; // of that job and of the job table
-        struct cancellation *items;       // owned
-        size_t count, capacity;
-    } cancellations;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct
     // run afterwards.
     struct queue queue;

@@ -11,10 +11,18 @@
 #include "node/ledger/chain_key.h"
 #include "proto/base/sorted_array.h"
 
+#define MODULE cancellations
+
 struct cancellation {
     struct run_id run; // zero for the whole job, and for a chain run
     uint64_t chain;    // the tag of a chain run, or 0
     uint64_t stamp;
+};
+
+struct cancellation_index {
+    uint64_t incarnation, generation; // of the job and of the job table, when it was built
+    size_t count;
+    struct cancellation items[]; // sorted by target
 };
 
 static int by_target(const void *left, const void *right)
@@ -25,7 +33,7 @@ static int by_target(const void *left, const void *right)
 }
 
 // Sorts the items, and keeps the latest of each target.
-static void merge(struct jobs_cancellations *index)
+static void merge(struct cancellation_index *index)
 {
     size_t count = 0;
     qsort(index->items, index->count, sizeof *index->items, by_target);
@@ -37,40 +45,48 @@ static void merge(struct jobs_cancellations *index)
     index->count = count;
 }
 
-static const struct jobs_cancellations *get_index(const struct schedule *schedule, const struct job *job)
+static struct cancellation_index *new_index(const struct self *self, const struct job *job)
 {
-    struct jobs_cancellations *index = &schedule->jobs->cancellations;
-    const struct table *table = &schedule->self->table;
-    if (index->generation == table->generation && index->incarnation == job->incarnation &&
-        strcmp(index->job, job->name) == 0)
-        return index;
-    index->generation = table->generation;
-    index->incarnation = job->incarnation;
-    index->count = 0;
-    memcpy(index->job, job->name, strlen(job->name) + 1);
+    AUTO_FREE struct cancellation *items = NULL;
+    size_t count = 0, capacity = 0;
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(table, job->name, RUN_REQUEST_CANCEL, row));) {
+         (row = table_next_request_of(&self->table, job->name, RUN_REQUEST_CANCEL, row));) {
         const struct run_request *request = &row->body;
-        if (table_run_request_is_denied(row) || !run_request_targets(request, &schedule->self->id) ||
+        if (table_run_request_is_denied(row) || !run_request_targets(request, &self->id) ||
             request->incarnation != job->incarnation)
             continue;
-        *APPEND(index->items, index->count, index->capacity) =
-            (struct cancellation){.run = request->run, .stamp = request->stamp};
+        *APPEND(items, count, capacity) = (struct cancellation){.run = request->run, .stamp = request->stamp};
         if (request->cancelled_chain)
-            *APPEND(index->items, index->count, index->capacity) =
+            *APPEND(items, count, capacity) =
                 (struct cancellation){.chain = (uint64_t)request->cancelled_chain, .stamp = request->stamp};
     }
-    if (index->count)
-        merge(index);
+    struct cancellation_index *index = base_alloc(1, sizeof *index + count * sizeof *items);
+    *index = (struct cancellation_index){job->incarnation, self->table.generation, count};
+    if (count)
+        memcpy(index->items, items, count * sizeof *items);
+    merge(index);
     return index;
 }
 
-static const struct cancellation *find(const struct jobs_cancellations *index, struct cancellation target)
+// Returns NULL if the job has no cancellation.
+static const struct cancellation_index *get_index(const struct schedule *schedule, struct job *job)
+{
+    const struct table *table = &schedule->self->table;
+    const struct cancellation_index *index = job->cancellations;
+    if (index && index->generation == table->generation && index->incarnation == job->incarnation)
+        return index;
+    free(job->cancellations);
+    const bool has_any = table_next_request_of(table, job->name, RUN_REQUEST_CANCEL, NULL) != NULL;
+    OWN(job, cancellations) = has_any ? new_index(schedule->self, job) : NULL;
+    return job->cancellations;
+}
+
+static const struct cancellation *find(const struct cancellation_index *index, struct cancellation target)
 {
     return sorted_lookup(SORTED(index->items, index->count, by_target), &target);
 }
 
-static bool has_since(const struct jobs_cancellations *index, struct run_id run, uint64_t since)
+static bool has_since(const struct cancellation_index *index, struct run_id run, uint64_t since)
 {
     const struct cancellation *found = find(index, (struct cancellation){.run = run});
     return found && found->stamp >= since;
@@ -79,8 +95,8 @@ static bool has_since(const struct jobs_cancellations *index, struct run_id run,
 bool cancellations_cover(const struct schedule *schedule, const struct job *job,
                          const struct attempts_row *due, uint64_t since)
 {
-    const struct jobs_cancellations *index = get_index(schedule, job);
-    if (!index->count)
+    const struct cancellation_index *index = get_index(schedule, schedule->jobs->by_index[job->index]);
+    if (!index)
         return false;
     const struct ledger_root root = ledger_root_of(&due->root, due->key.due_ms);
     const uint64_t chain = (uint64_t)chain_key_tag(&root);

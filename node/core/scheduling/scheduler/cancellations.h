@@ -1,8 +1,7 @@
 // cancellations.h - finds the cancellation of a run without reading all of its job's.
 //
-// A key can sign thousands for one job, and callers ask about each of its tasks in turn. So those of the job
-// that was asked about last are kept in a sorted index (struct jobs_cancellations), until the job table
-// changes.
+// A key can sign thousands for one job, and callers ask about each of its tasks in turn. So each job keeps
+// them in a sorted index, until the job table changes.
 #ifndef NODE_CORE_SCHEDULING_SCHEDULER_CANCELLATIONS_H
 #define NODE_CORE_SCHEDULING_SCHEDULER_CANCELLATIONS_H
 

@@ -19,7 +19,7 @@ static const struct hash UNKNOWN = {{1}};
 
 static struct {
     struct sim *sim;
-    size_t want_counts[MODEST + 1], decode_count, rumor_count;
+    size_t want_counts[MODEST + 1], decode_count, rumor_count, request_count;
     uint64_t step;                     // of the peer, when it last served a request
     size_t step_count, step_count_max; // requests that it has served in that step, and in any
     uint8_t slow_type;                 // each such message of the greedy worker takes the peer 1 s
@@ -90,6 +90,21 @@ int __wrap_ingest_peer_record(struct ingest *ingest, const struct node_id *from,
         seen.sim->nodes[PEER]->busy_ms += 1000;
     }
     return __real_ingest_peer_record(ingest, from, envelope);
+}
+
+const struct table_run_request *__real_table_next_request_of(const struct table *table, const char *job,
+                                                             enum run_request_action action,
+                                                             const struct table_run_request *last);
+const struct table_run_request *__wrap_table_next_request_of(const struct table *table, const char *job,
+                                                             enum run_request_action action,
+                                                             const struct table_run_request *last);
+
+const struct table_run_request *__wrap_table_next_request_of(const struct table *table, const char *job,
+                                                             enum run_request_action action,
+                                                             const struct table_run_request *last)
+{
+    seen.request_count++;
+    return __real_table_next_request_of(table, job, action, last);
 }
 
 static void want(struct sim *sim, size_t worker, size_t count)
@@ -261,6 +276,41 @@ static void many_zones_cost_no_more_than_one(void **state)
     assert_in_range(count_decodings(set_own_zone), 0, count_decodings(set_one_zone) + 10);
 }
 
+static void count_cancelled(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_CANCELLED;
+}
+
+// A listing asks about the runs of several jobs in turn, for each node that was offline.
+static void a_listing_reads_the_cancellations_of_each_job_once(void **state)
+{
+    (void)state;
+    enum { RUN_COUNT = 40, CANCEL_COUNT = 100 };
+    static const char *const NAMES[] = {"a", "b"};
+    struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
+    struct sim_node *node = sim->nodes[PEER];
+    for (size_t i = 0; i < COUNT_OF(NAMES); i++)
+        scenario_define(node, &(struct sim_job){.name = NAMES[i],
+                                                .at_ms = scenario_time("2026-12-01 10:00:00"),
+                                                .spread = DEFINITION_SPREAD_ALL});
+    sim_node_kill(sim->nodes[1]);
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < RUN_COUNT; i++) {
+        scenario_run_now(node, NAMES[i % 2]);
+        sim_run(sim, SECONDS(5));
+    }
+    for (size_t i = 0; i < CANCEL_COUNT; i++)
+        scenario_cancel(node, NAMES[i % 2]);
+    sim_run(sim, HOURS(2));
+    size_t cancelled_count = seen.request_count = 0;
+    scenario_request(node,
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "", .limit = 1000, .tasks = true},
+                     count_cancelled, &cancelled_count);
+    assert_true(cancelled_count >= RUN_COUNT);
+    assert_in_range(seen.request_count, 0, 5 * CANCEL_COUNT);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +320,7 @@ int main(void)
         cmocka_unit_test(costly_rumors_of_a_worker_get_no_more_than_its_share),
         cmocka_unit_test(many_groups_cost_no_more_than_one),
         cmocka_unit_test(many_zones_cost_no_more_than_one),
+        cmocka_unit_test(a_listing_reads_the_cancellations_of_each_job_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
