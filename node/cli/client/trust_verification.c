@@ -136,8 +136,13 @@ bool trust_log_covers(const struct authority_log *log, const struct keystore_see
 static int compare_seen(const struct trust *trust)
 {
     struct keystore_seen seen;
-    if (!keystore_exists(trust->keys))
+    if (!keystore_exists(trust->keys)) {
+        if (access(trust->keys, R_OK) == 0)
+            print_notice("warning: another user can change %s, so an agent that shows old records goes "
+                         "unnoticed",
+                         trust->keys);
         return COMMAND_DONE;
+    }
     RETURN_IF_ERROR(keystore_load_seen(trust->keys, &seen));
     bool is_new = hash_is_zero(&seen.fleet.hash);
     if (!is_new && !hash_equal(&seen.fleet.hash, &trust->log.fleet.hash))

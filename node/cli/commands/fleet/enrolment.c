@@ -172,7 +172,12 @@ static void attempt_in_child(const struct command_line *options, const char *dir
 
 static bool has_token(const struct command_line *line, const char *directory)
 {
-    return command_line_has(line, "join") || (is_safe(directory) && has_file(directory, AGENT_DIR_ENROLMENT));
+    const bool is_stored = has_file(directory, AGENT_DIR_ENROLMENT), is_usable = is_safe(directory);
+    if (is_stored && !is_usable)
+        print_notice(
+            "warning: the stored token in %s is ignored, because another user can replace that folder",
+            directory);
+    return command_line_has(line, "join") || (is_stored && is_usable);
 }
 
 static void stop_waiting(int number)
