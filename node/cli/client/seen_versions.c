@@ -104,11 +104,11 @@ static int save(struct seen_versions *seen)
 {
     if (!keystore_exists(seen->directory))
         return -ENOENT;
-    SUDO_ENTER_KEYS(seen->path);
-    CLEANUP(file_close_fd) int directory = open(seen->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0)
+    CLEANUP(file_close_fd) int lock = keystore_open_lock(seen->directory, "versions.lock");
+    if (lock < 0)
         return -errno;
-    (void)flock(directory, LOCK_EX); // without locks, as on NFS, concurrent commands can lose a mark
+    (void)flock(lock, LOCK_EX); // without locks, as on NFS, concurrent commands can lose a mark
+    SUDO_ENTER_KEYS(seen->path);
     RETURN_IF_ERROR(load(seen->path, &seen->raised));
     RETURN_IF_ERROR(load(seen->journal_path, &seen->raised));
     merge(&seen->raised);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/files/manifest.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -38,7 +39,8 @@ static bool load_cached(const struct session *session, const struct definition *
 void file_changes_remember(const struct session *session, const struct job_schema_job *job)
 {
     CLEANUP(buffer_deinit) struct buffer content = {0};
-    if (!job->manifest.size || load_cached(session, &job->definition, &content))
+    if (!job->manifest.size || !keystore_exists(session->trust.keys) ||
+        load_cached(session, &job->definition, &content))
         return;
     AUTO_FREE char *path = new_path(session, &job->definition);
     SUDO_ENTER_KEYS(path);

@@ -83,6 +83,13 @@ bool keystore_exists(const char *directory)
     return safe_path_is_own_folder(directory);
 }
 
+int keystore_open_lock(const char *directory, const char *name)
+{
+    AUTO_FREE char *path = keystore_path(directory, name);
+    SUDO_ENTER_KEYS(path);
+    return open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+}
+
 int keystore_check_owner(const char *directory)
 {
     if (access(directory, F_OK) != 0 || keystore_exists(directory))

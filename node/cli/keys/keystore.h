@@ -79,6 +79,9 @@ int keystore_prepare(const char *directory) WARN_UNUSED;
 int keystore_create(const char *directory) WARN_UNUSED;
 // Returns true if the key directory exists and is the user's own. Nothing is remembered in any other.
 bool keystore_exists(const char *directory);
+// Opens a file in the key directory for flock(). No other user can open it, and so hold the lock, as they
+// could that of a readable directory. Returns the descriptor, or -1 with errno set.
+int keystore_open_lock(const char *directory, const char *name) WARN_UNUSED;
 // Fails if the directory exists but is not the user's own. Returns a command_status.
 int keystore_check_owner(const char *directory) WARN_UNUSED;
 // Records in the key folder that `add` has explained partitions. Returns false if that was recorded before.

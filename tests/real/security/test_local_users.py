@@ -2,6 +2,7 @@
 import contextlib
 import ctypes
 import errno
+import fcntl
 import os
 import pathlib
 import platform
@@ -330,6 +331,16 @@ class DataDirectory(Case):
         for options in ("--operator", link), ("--operator", key, "--keys", home):
             self.assertIn("another user", node.run(*options, "add", "job", *fleet.USER, "--", "true", status=fleet.FAILED).stderr)
         self.assertEqual(os.listdir(home), ["ci.key"])
+
+    def test_a_lock_on_a_readable_key_directory_holds_nothing_up(self):
+        node = self.fleet.first_node()
+        node.operator("bob")
+        with contextlib.ExitStack() as stack:
+            for folder in self.fleet.keys, node.directory:  # whoever can read a folder can lock it
+                stack.callback(os.close, held := os.open(folder, os.O_RDONLY))
+                fcntl.flock(held, fcntl.LOCK_SH)
+            node.run("key", "revoke", "bob", timeout=50)
+            self.assertNotIn("not finishing", node.run("submit", "--batch", "b", *fleet.USER, "--", "true").stderr)
 
     def test_a_new_identity_erases_nothing_behind_a_planted_link(self):
         one, two = self.fleet.first_node(), self.fleet.node("two")

@@ -16,6 +16,7 @@
 #include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -322,13 +323,12 @@ static int read_input(struct submission *submission, struct definition *common)
     return COMMAND_DONE;
 }
 
-// Locks the agent's directory, so that concurrent submissions through this node get different task numbers.
-// Each tunnel has its own directory, so commands with a URL lock that of the keys.
-// Returns the descriptor to close, or -1 if the directory is not readable. No task is lost without the lock.
+// Takes a lock, so that concurrent submissions with one key directory get different task numbers.
+// Returns the descriptor to close, or -1 if there is no such directory. No task is lost without the lock.
 static int lock_numbers(const struct session *session)
 {
-    const int fd = open(session->client.is_elsewhere ? session->trust.keys : session->client.directory,
-                        O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const char *keys = session->trust.keys;
+    const int fd = keystore_exists(keys) ? keystore_open_lock(keys, "submit.lock") : -1;
     const uint64_t until_ms = clock_now_ms() + LOCK_WAIT_MS;
     while (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         if (clock_now_ms() > until_ms) {
