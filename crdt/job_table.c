@@ -62,14 +62,11 @@ const struct table_run_request *table_next_request_of(const struct table *table,
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!table->requests.count || !name_split_job(job, namespace_name, name))
         return NULL;
-    do {
-        const struct request_key key =
-            last ? key_of(last)
-                 : (struct request_key){.namespace_name = namespace_name, .name = name, .action = action};
-        const struct tree_node *node = tree_find_after(&table->requests_by_job, &key);
-        last = node && compare_job_action(node, &key) == 0 ? request_of(node) : NULL;
-    } while (last && !last->record->is_live);
-    return last;
+    const struct request_key key =
+        last ? key_of(last)
+             : (struct request_key){.namespace_name = namespace_name, .name = name, .action = action};
+    const struct tree_node *node = tree_find_after(&table->requests_by_job, &key);
+    return node && compare_job_action(node, &key) == 0 ? request_of(node) : NULL;
 }
 
 static const struct table_run_request *expiring_of(const struct tree_node *by_expiry)
@@ -89,13 +86,9 @@ static int compare_request_by_expiry(const struct tree_node *node, const void *c
 const struct table_run_request *table_next_expiring(const struct table *table, int64_t since_ms,
                                                     int64_t until_ms, const struct table_run_request *last)
 {
-    do {
-        const struct request_key key =
-            last ? key_of(last) : (struct request_key){.not_after_ms = since_ms + 1};
-        const struct tree_node *node = tree_find_after(&table->requests_by_expiry, &key);
-        last = node && expiring_of(node)->body.not_after_ms <= until_ms ? expiring_of(node) : NULL;
-    } while (last && !last->record->is_live);
-    return last;
+    const struct request_key key = last ? key_of(last) : (struct request_key){.not_after_ms = since_ms + 1};
+    const struct tree_node *node = tree_find_after(&table->requests_by_expiry, &key);
+    return node && expiring_of(node)->body.not_after_ms <= until_ms ? expiring_of(node) : NULL;
 }
 
 void table_init(struct table *table)
@@ -294,9 +287,23 @@ static void update_affected(struct table *table, struct table_job *job, const st
         update_pause(table, job, &record->lifts[i]);
 }
 
+// Only live requests are indexed, so that no search has to step over the thousands of a revoked key.
+static void index_request(struct table *table, struct table_run_request *request, bool is_live)
+{
+    const struct request_key key = key_of(request);
+    if (is_live) {
+        tree_add(&table->requests_by_job, &request->by_job, &key);
+        tree_add(&table->requests_by_expiry, &request->by_expiry, &key);
+    } else {
+        tree_remove(&table->requests_by_job, &key);
+        tree_remove(&table->requests_by_expiry, &key);
+    }
+}
+
 static void update_request(struct table *table, struct table_record *record)
 {
-    table_record_set_live(record, table_record_counts(record), &table->live);
+    if (table_record_set_live(record, table_record_counts(record), &table->live))
+        index_request(table, tree_find(&table->requests, &record->id), record->is_live);
     table_shares_update(&table->shares, record);
     table->generation++;
     record_queue_add(&table->changed_run_requests, &record->id);
@@ -309,11 +316,8 @@ static void add_request(struct table *table, struct table_record *record)
     table_record_run_request(record, &request->arena, &request->body);
     tree_add(&table->records, &record->by_id, &record->id);
     tree_add(&table->requests, &request->by_id, &record->id);
-    const struct request_key key = key_of(request);
-    tree_add(&table->requests_by_job, &request->by_job, &key);
-    tree_add(&table->requests_by_expiry, &request->by_expiry, &key);
     update_request(table, record);
-    review_request(table, request, table_find_job(table, key.namespace_name, key.name));
+    review_request(table, request, table_find_job(table, request->body.namespace_name, request->body.name));
 }
 
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
@@ -349,9 +353,8 @@ static void drop(struct table *table, struct table_record *record)
         return;
     }
     struct table_run_request *request = tree_remove(&table->requests, &record->id);
-    const struct request_key key = key_of(request);
-    tree_remove(&table->requests_by_job, &key);
-    tree_remove(&table->requests_by_expiry, &key);
+    if (record->is_live)
+        index_request(table, request, false);
     record_forget(table, record);
     table->generation++;
     request_free(request);

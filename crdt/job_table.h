@@ -40,7 +40,7 @@ struct table {
     struct tree records;            // struct table_record, by record id
     struct tree jobs;               // struct table_job, by name; the secrets follow the jobs
     struct tree requests;           // struct table_run_request, by record id
-    struct tree requests_by_job;    // the same requests, by job name, action and record id
+    struct tree requests_by_job;    // the live ones, by job name, action and record id
     struct tree requests_by_expiry; // and by `not_after_ms` and record id
     size_t existing_count;          // entries of `jobs` that are not deleted
     size_t job_count_max;           // LIMIT_JOB_COUNT_MAX, except in tests

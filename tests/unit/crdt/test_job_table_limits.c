@@ -124,6 +124,20 @@ static int request_until_refused(const struct envelope_signer *signer, const cha
     return count;
 }
 
+static void void_run_requests_leave_the_indexes(void **state)
+{
+    (void)state;
+    const struct envelope_signer guest = add_guest(10);
+    fx.table.shares.budget.count = 8;
+    assert_int_equal(submit(support_run_request(&fx, &fx.alice, "a", 1)), 0);
+    assert_int_equal(request_until_refused(&guest, "a"), 8);
+    support_trust_entry(&fx.trust, support_revoke(10, support_stamp(9)), NULL);
+    table_recheck(&fx.table, &fx.trust.log);
+    assert_int_equal(fx.table.requests.count, 9);
+    assert_int_equal(fx.table.requests_by_job.count, 1);
+    assert_int_equal(fx.table.requests_by_expiry.count, 1);
+}
+
 static void deleting_a_job_releases_its_run_requests(void **state)
 {
     (void)state;
@@ -371,6 +385,7 @@ int main(void)
         TEST(job_that_is_paused_very_often_can_be_resumed_and_deleted),
         TEST(restricted_key_fills_only_its_share),
         TEST(deleting_a_job_releases_its_run_requests),
+        TEST(void_run_requests_leave_the_indexes),
         TEST(a_worker_brings_two_budgets),
         TEST(excess_merges_alike_in_any_order),
         TEST(conflicts_are_limited_alike_in_any_order),
