@@ -45,6 +45,15 @@ class Recipients(fleet_case.FleetCase):
         self.node.run(*anna, "secret", "set", "TOKEN", "--node", "nas", "--node", "kiosk", stdin="other nodes")
         self.assertIn("kiosk", self.node.run("secret", "set", "TOKEN", stdin="unasked", status=fleet.FAILED).stderr)
         self.assertCountEqual(self.node.ask("secret", "set", "TOKEN", "--yes", stdin="asked")["nodes"], ["nas", "kiosk"])
+        self.node.run("secret", "sync", "TOKEN", "--node", "nas")
+        self.node.run(*anna, "secret", "set", "TOKEN", "--node", "nas", "--node", "kiosk", stdin="the removed node")
+        self.assertIn("kiosk", self.node.run("secret", "set", "TOKEN", stdin="unasked", status=fleet.FAILED).stderr)
+
+    def test_nor_does_its_deletion(self):
+        self.fleet.join("shed", self.node, start=False)
+        self.node.run("secret", "set", "TOKEN", "--node", "nas", stdin="first")
+        self.node.run("--keys", self.fleet.path("annas"), "--operator", self.node.operator("anna"), "secret", "rm", "TOKEN")
+        self.assertIn("shed", self.node.run("secret", "set", "TOKEN", stdin="unasked", status=fleet.FAILED).stderr)
 
     def test_a_narrower_selection_names_the_nodes_that_it_drops(self):
         self.fleet.join("till", self.node, "--worker")

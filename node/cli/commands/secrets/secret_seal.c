@@ -68,6 +68,11 @@ static int sign_page(struct draft *draft, struct session *session, struct secret
     return COMMAND_DONE;
 }
 
+static struct hash key_of_last_value(const struct draft *draft)
+{
+    return seen_key(SEEN_RECIPIENTS, draft->name.text, "");
+}
+
 static int draft_sign(struct draft *draft, struct session *session)
 {
     const struct secret_nodes *nodes = &draft->nodes;
@@ -82,6 +87,7 @@ static int draft_sign(struct draft *draft, struct session *session)
                                  "`katydid members`, and expel them",
                                  draft->name.text, SECRET_NODE_COUNT_MAX, next[i].node->name);
     draft->secret.stamp = sign_stamp(&session->signer);
+    seen_raise(session->trust.seen, key_of_last_value(draft), draft->secret.stamp);
     for (struct secret_page page = {.bits = nodes->page_bits}; page.number < 1 << page.bits; page.number++) {
         size_t count = 1;
         for (; next < end && secret_page_covers(page, &next->node->id); next++)
@@ -187,19 +193,34 @@ static struct hash key_of_recipients(const struct draft *draft)
     return seen_key(SEEN_RECIPIENTS, draft->name.text, print_hex(&digest, sizeof digest).text);
 }
 
-// Asks before the user's value goes to nodes that another key chose, unless the user's last one went to the
-// same. The new version is the user's choice, and so outlasts a revocation of that key.
+// Returns the other operator who has made the present version of the secret, or deleted it; or NULL.
+static const struct authority_log_operator *find_other_author(const struct secret_command *command)
+{
+    const struct table_job *entry = command->entry;
+    for (const struct table_record *record = NULL;
+         entry && (record = table_job_next_record(entry, record));) {
+        const struct node_id signer = table_record_signer(record);
+        const bool is_present =
+            entry->active ? record == entry->active
+                          : record->kind == TABLE_RECORD_DELETE && record->incarnation == entry->incarnation;
+        if (is_present && !node_id_equal(&signer, &command->session.signer.operator_->id))
+            return authority_log_find_operator(&command->session.trust.log, &signer);
+    }
+    return NULL;
+}
+
+// Asks before the user's value goes to nodes that another key has chosen, unless the user's last one went to
+// the same. The new version is the user's choice, and so outlasts a revocation of that key.
 static int confirm_foreign_choice(const struct secret_command *command, const struct draft *draft)
 {
-    const struct session *session = &command->session;
-    const struct gate_origin origin = secrets_origin(session, command->entry);
-    const uint64_t last = seen_get(session->trust.seen, seen_key(SEEN_RECIPIENTS, draft->name.text, ""));
-    if (!gate_is_adopted(&session->signer, &origin) ||
-        (last && seen_get(session->trust.seen, key_of_recipients(draft)) == last))
+    const struct seen_versions *seen = command->session.trust.seen;
+    const struct authority_log_operator *author = find_other_author(command);
+    const uint64_t last = seen_get(seen, key_of_last_value(draft));
+    if (!author || (last ? seen_get(seen, key_of_recipients(draft)) == last : !command->entry->active))
         return COMMAND_DONE;
     json_auto_t *nodes = list_nodes(&draft->nodes, false);
     AUTO_FREE char *names = result_join(nodes, SIZE_MAX);
-    print_notice("%s: %s chose its nodes: %s", draft->name.text, origin.author, names);
+    print_notice("%s: after a change by %s, its nodes are %s", draft->name.text, author->name, names);
     return confirm(command->line)
                ? COMMAND_DONE
                : print_failure("secret %s was not set: check those nodes and add --yes, or choose them "
@@ -240,7 +261,7 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
     if (!draft->nodes.count)
         return print_failure("secret %s was not set: check the nodes above, then add --yes",
                              draft->name.text);
-    return is_inherited ? confirm_foreign_choice(command, draft) : COMMAND_DONE;
+    return secret_nodes_has_options(command->line) ? COMMAND_DONE : confirm_foreign_choice(command, draft);
 }
 
 // Warns of the nodes that have the present value, and that the new selection leaves out.
@@ -268,9 +289,7 @@ int secret_set(struct secret_command *command)
     RETURN_IF_ERROR(secret_input_read(command, &draft.value));
     RETURN_IF_ERROR(draft_sign(&draft, &command->session));
     RETURN_IF_ERROR(session_put(&command->session));
-    struct seen_versions *seen = command->session.trust.seen;
-    seen_raise(seen, seen_key(SEEN_RECIPIENTS, draft.name.text, ""), draft.secret.stamp);
-    seen_raise(seen, key_of_recipients(&draft), draft.secret.stamp);
+    seen_raise(command->session.trust.seen, key_of_recipients(&draft), draft.secret.stamp);
 
     json_auto_t *nodes = list_nodes(&draft.nodes, false);
     AUTO_FREE char *sealed = secrets_join(nodes);
