@@ -235,9 +235,11 @@ uint32_t table_record_weigh_trigger(const struct definition *definition,
     enum { PATTERN_WEIGHT = 32 };  // about the root of the default share, as n such jobs can have n * n links
     enum { CHANNEL_WEIGHT = 200 }; // an alert channel reviews every unhealthy job once a second
     uint32_t weight = trigger->kind == DEFINITION_ALERT ? CHANNEL_WEIGHT : !trigger->job_count;
-    // Each computation of a worker's view compares such a pattern with all stored events.
-    if (trigger->kind == DEFINITION_EVENT && definition_allows_workers(definition) &&
-        strpbrk(trigger->name, "*?"))
+    // Each change of owner compares a pattern with all stored events, and after an inner star that takes time
+    // in the square of their length. Each computation of a worker's view compares them too.
+    const char *star = trigger->kind == DEFINITION_EVENT ? strchr(trigger->name, '*') : NULL;
+    if ((star && star[1]) || (trigger->kind == DEFINITION_EVENT && definition_allows_workers(definition) &&
+                              strpbrk(trigger->name, "*?")))
         weight += PATTERN_WEIGHT - 1;
     for (size_t k = 0; k < trigger->job_count; k++)
         weight += strpbrk(trigger->jobs[k], "*?") ? PATTERN_WEIGHT : 1;

@@ -95,7 +95,9 @@ static bool has_since(const struct cancellation_index *index, struct run_id run,
 bool cancellations_cover(const struct schedule *schedule, const struct job *job,
                          const struct attempts_row *due, uint64_t since)
 {
-    const struct cancellation_index *index = get_index(schedule, schedule->jobs->by_index[job->index]);
+    struct job *stored = jobs_find(schedule->jobs, job->name); // `job` may stand in for a deleted one
+    AUTO_FREE struct cancellation_index *own = stored == job ? NULL : new_index(schedule->self, job);
+    const struct cancellation_index *index = own ? own : get_index(schedule, stored);
     if (!index)
         return false;
     const struct ledger_root root = ledger_root_of(&due->root, due->key.due_ms);
