@@ -184,6 +184,14 @@ static int read_checkout(struct ignore_rules *rules, int folder)
                      arena_text_format(rules->arena, "%sinfo/exclude", repository));
 }
 
+// A third user's .git, as in /tmp, starts no checkout.
+static bool starts_checkout(int folder, uid_t owner)
+{
+    struct stat git;
+    return fstatat(folder, ".git", &git, AT_SYMLINK_NOFOLLOW) == 0 &&
+           (git.st_uid == owner || git.st_uid == geteuid());
+}
+
 int ignore_read(struct ignore_rules *rules, int folder)
 {
     struct stat git;
@@ -193,19 +201,11 @@ int ignore_read(struct ignore_rules *rules, int folder)
             rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
             rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
         }
-        if (rules->last == IGNORE_GIT)
+        if (rules->last == IGNORE_GIT && (!rules->only_excludes || starts_checkout(folder, geteuid())))
             RETURN_IF_ERROR(read_checkout(rules, folder));
     }
     RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".gitignore"));
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");
-}
-
-// A third user's .git, as in /tmp, starts no checkout.
-static bool starts_checkout(int folder, uid_t owner)
-{
-    struct stat git;
-    return fstatat(folder, ".git", &git, AT_SYMLINK_NOFOLLOW) == 0 &&
-           (git.st_uid == owner || git.st_uid == geteuid());
 }
 
 int ignore_read_parents(struct ignore_rules *rules, const char *path)
