@@ -49,7 +49,7 @@
     ROW(ADVICE_UNDRAIN, ADVICE, "|to undo: `^katydid drain[ {node}] --undo`") \
     ROW(ADVICE_SEE_ASIDE, ADVICE, "`katydid status` there says how that ends") \
     ROW(ADVICE_SEE_KEY_LOG, ADVICE, "^katydid key log") \
-    ROW(ADVICE_REPEAT_ROTATION, ADVICE, "repeat it, with the recovery key^katydid key rotate root --root FILE") \
+    ROW(ADVICE_ROTATE, ADVICE, "a rotation, with the recovery key, ends that^katydid key rotate root --root FILE") \
     ROW(ADVICE_REVIEW_JOB, ADVICE, "check its command; any edit then accepts it^katydid history {job} --diff") \
     ROW(ADVICE_MOVE_RECOVERY_KEY, ADVICE, "move it to a USB stick or a password manager^mv {path} /media/STICK/") \
     ROW(ADVICE_RANK_ROOT_KEYS, ADVICE, \

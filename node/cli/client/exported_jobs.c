@@ -43,8 +43,9 @@ static struct print_text id_of(const struct node_id *author)
 
 void exported_print_author(const struct trust *trust, const struct gate_origin *origin, struct buffer *yaml)
 {
-    const bool is_unproven = origin->is_unproven || origin->is_outdated;
-    const char *doubt = origin->is_denied                                    ? "may no longer define it"
+    const bool is_unproven = origin->is_unproven || origin->is_outdated || origin->is_tainted;
+    const char *doubt = origin->is_tainted  ? "may have copied a thief's changes"
+                        : origin->is_denied ? "may no longer define it"
                         : share_key_is_restricted(&trust->log, &origin->key) ? "is restricted"
                         : is_unproven                                        ? "may have signed it long ago"
                                                                              : NULL;

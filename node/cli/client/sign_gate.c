@@ -57,6 +57,12 @@ bool gate_knows_pattern(const struct trust *trust, const struct trust_definition
     return seen_get(trust->seen, key_of_pattern(&version->signer_id, &version->definition, pattern)) != 0;
 }
 
+bool gate_is_tainted(const struct authority_log *log, const struct definition *job)
+{
+    // An edit of the highest version number begins the next incarnation.
+    return (job->version > 1 || job->incarnation > 1) && root_keys_find_undoing(log, job->authority_number);
+}
+
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version)
 {
     const struct definition *job = &version->definition;
@@ -66,6 +72,8 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
              name_short_job(origin.job));
     origin.attached = job->files.attached;
     origin.is_outdated = shown_outranks(trust, version);
+    origin.is_tainted = !origin.is_denied && gate_is_tainted(&trust->log, job);
+    origin.is_denied |= origin.is_tainted;
     return origin;
 }
 
@@ -80,16 +88,10 @@ void gate_remember_printed(const struct trust *trust, struct bytes record)
         seen_raise(trust->seen, seen_key(SEEN_PRINTED, fields.namespace_name, fields.name), fields.stamp);
 }
 
-bool gate_is_tainted(const struct authority_log *log, const struct definition *job)
-{
-    return job->version > 1 && root_keys_find_undoing(log, job->authority_number);
-}
-
 struct gate_origin gate_origin_of_base(const struct trust *trust, const struct trust_definition *version)
 {
     const struct definition *job = &version->definition;
     struct gate_origin origin = gate_origin_of_job(trust, version);
-    origin.is_tainted = gate_is_tainted(&trust->log, job);
     origin.is_outdated |=
         job->stamp < seen_get(trust->seen, seen_key(SEEN_PRINTED, job->namespace_name, job->name));
     return origin;
@@ -159,7 +161,7 @@ bool gate_has_doubt(const struct gate_origin *origin)
 
 bool gate_warn(const struct gate_origin *origin)
 {
-    if (origin->is_denied)
+    if (origin->is_denied && !origin->is_tainted)
         print_notice("warning: %s is by %s, and %s may no longer define it", origin->subject, origin->author,
                      origin->author);
     if (origin->is_outdated)
@@ -266,7 +268,9 @@ int gate_pass_job(const struct signer *signer, const struct gate_origin *base,
         terminal_escape(bytes_of_text(arguments), TERMINAL_ONE_LINE, &text);
         buffer_add_text(&text, "\n");
     }
-    if (definition->webhook.gateways && gate_is_adopted(signer, origin))
+    if (definition->webhook.gateways && origin->is_tainted)
+        buffer_add_text(&text, "    # the thief may know its URL; `katydid hook rotate` replaces it\n");
+    else if (definition->webhook.gateways && gate_is_adopted(signer, origin))
         buffer_add_format(
             &text, "    # a URL that %s knows outlasts `key revoke`; `katydid hook rotate` replaces it\n",
             origin->author);

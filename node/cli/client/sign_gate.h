@@ -30,7 +30,7 @@ struct gate_origin {                  // the verified record that the content wa
     bool has_namesake;  // the user's words fit another record too; that is a doubt unless the user is the
                         // author
     bool is_restricted; // an export or edit may be taking the job out of its author's limits
-    bool is_tainted;    // see gate_is_tainted()
+    bool is_tainted;    // see gate_is_tainted(); such a version also counts as denied
     bool is_named;      // an argument of the command is the record's id, so doubts are only printed
 };
 

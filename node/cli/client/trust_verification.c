@@ -123,6 +123,34 @@ bool trust_lacks_rotation(const struct trust *trust)
     return latest_ms < trust_last_rotation_ms(trust);
 }
 
+bool trust_has_signed(const struct trust *trust, const struct authority_log_entry *entry)
+{
+    return seen_get(trust->seen, seen_key_of_own_entry(buffer_view(&entry->envelope))) != 0;
+}
+
+uint64_t trust_count_missing(const struct trust *trust, const struct authority_log_entry *parent)
+{
+    const struct authority_log *log = &trust->log;
+    uint64_t count = seen_get(trust->seen, seen_key_of_successor(&parent->id.hash));
+    for (size_t i = authority_log_index_of(log, parent->number + 1); count && i < log->entry_count; i++)
+        count -= log->entries[i]->previous == parent && trust_has_signed(trust, log->entries[i]);
+    return count;
+}
+
+bool trust_lacks_rival(const struct trust *trust)
+{
+    const struct authority_log *log = &trust->log;
+    for (size_t i = log->chain_count; i-- > 1 && log->chain[i] != log->checkpoint;) {
+        const struct authority_log_entry *child = log->chain[i], *parent = child->previous;
+        const uint64_t own_count = seen_get(trust->seen, seen_key_of_successor(&parent->id.hash));
+        // The last of the user's entries has superseded all others.
+        if (own_count > child->entry.superseded_count + (uint64_t)trust_has_signed(trust, child) &&
+            trust_count_missing(trust, parent))
+            return true;
+    }
+    return false;
+}
+
 bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen)
 {
     const uint64_t term = seen->number - seen->number % LIMIT_AUTHORITY_TERM_SPAN;

@@ -43,6 +43,13 @@ bool trust_lacks_grant(const struct trust *trust, const struct authority_log_ope
 int64_t trust_last_rotation_ms(const struct trust *trust);
 // Returns true if the log has neither that checkpoint nor a later one. It would void all newer entries.
 bool trust_lacks_rotation(const struct trust *trust);
+// Returns true if the entry was signed with the user's key directory.
+bool trust_has_signed(const struct trust *trust, const struct authority_log_entry *entry);
+// Returns how many of the entries that the user has signed directly after `parent` the log lacks.
+uint64_t trust_count_missing(const struct trust *trust, const struct authority_log_entry *parent);
+// Returns true if the log lacks an entry of the user that could win a fork against the active chain. A host
+// that has kept it can undo all that follows, except revocations, until the next checkpoint.
+bool trust_lacks_rival(const struct trust *trust);
 // Saves the log's last entry as one that every agent must have from now on. Returns a command_status.
 int trust_remember_head(const struct trust *trust) WARN_UNUSED;
 

@@ -69,10 +69,10 @@ void key_check_all(struct doctor_context *doctor, const struct command_line *lin
                    "this node lacks your last `key grant` for %s", trust->log.operators[i].name);
         report_advise(&doctor->report, REASON_ADVICE_SEE_KEY_LOG);
     }
-    if (trust_lacks_rotation(trust)) {
+    if (trust_lacks_rotation(trust) || trust_lacks_rival(trust)) {
         report_add(&doctor->report, &(struct report_finding){.kind = "key", .needs_action = true},
-                   "this node lacks your last `key rotate`, which can still undo all later key changes");
-        report_advise(&doctor->report, REASON_ADVICE_REPEAT_ROTATION);
+                   "this node lacks a key change of yours that can still arrive, and undo later ones");
+        report_advise(&doctor->report, REASON_ADVICE_ROTATE);
     }
     if (revoked_changes_exist(&trust->log) && doctor_has_time(doctor))
         find_doubted_nodes(doctor, line);

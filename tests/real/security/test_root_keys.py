@@ -170,8 +170,46 @@ class RootKeys(Desk):
         self.assertEqual(self.key_findings(), ["katydid history backup --diff"])
         self.one.run("set", "other", "--note", "later")
         self.assertIn("planted", self.one.run("set", "backup", "--note", "later", status=fleet.FAILED).stderr)
+        exported = self.one.run("export", "backup").stdout
+        self.assertIn("planted", self.one.run("apply", "-", stdin=exported.replace("after", "later"), status=fleet.FAILED).stderr)
         self.one.run("set", "backup", "--shell", "true", *ACCEPT)
+        self.assertIn("planted", self.one.run("revert", "backup", status=fleet.FAILED).stderr)
         self.assertEqual(self.key_findings(), [])
+
+    def test_the_repair_of_such_a_service_does_not_fall_back_to_it(self):
+        self.one.add("web", "--restart", "always", "--spread", "all", "--", "sleep", "600")
+        entry = self.head()
+        self.as_thief(self.one, *self.grant_thief(self.one), "set", "web", "--wait", "--", "sleep", "601")
+        self.one.run("set", "web", "--note", "after", "--wait")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
+        self.await_recovery_of(self.one)
+        fleet.wait_until(lambda: self.one.ask("show", "web")["rollout"]["state"] == "succeeded", 60, "the thief's command counts as good")
+        self.one.run("set", "web", *ACCEPT, "--", "sleep", "602")
+        self.assertFalse(self.one.ask("show", "web")["rollout"]["fallback_version"])
+
+    def test_a_refused_change_that_could_win_a_fork_demands_a_rotation(self):
+        for name in "bob", "carl", "dave":
+            self.one.operator(name)
+        first = self.withhold("key", "grant", "dave", "--expires", "30d")
+        second = self.withhold("key", "revoke", "carl")
+        self.hand_in(first)
+        self.one.run("key", "revoke", "carl")
+        self.assertIn("rotate", self.one.run("key", "grant", "bob", "--namespace", "lab", status=fleet.FAILED).stderr)
+        self.assertEqual(self.key_findings(), ["katydid key rotate root --root FILE"])
+        self.one.run("key", "rotate", "root", "--root", self.recovery, *ACCEPT)
+        self.one.run("key", "grant", "bob", "--namespace", "lab")
+        self.hand_in(second)
+        self.assertEqual({row["name"]: row["namespaces"] for row in self.one.ask("key", "list")}["bob"], ["lab"])
+
+    def test_a_key_whose_expiry_the_thief_has_undone_expires_with_the_rotation(self):
+        self.one.operator("bob")
+        entry = self.head()
+        self.grant_thief(self.one)
+        self.one.run("key", "grant", "bob", "--expires", "1s")
+        self.as_thief(self.one, "key", "grant", "bob", "--expires", "never")
+        self.assertIn("bob", self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr)
+        self.await_recovery_of(self.one)
+        self.assertEqual(self.states()["bob"], "ended")
 
     def test_a_refused_rotation_must_be_repeated(self):
         self.one.operator("bob")

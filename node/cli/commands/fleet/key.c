@@ -236,6 +236,11 @@ int key_root_open(const struct command_line *line, const struct trust *trust, bo
         if (!command_line_has(line, "force") && !gate_ask("sign anyway?"))
             return print_failure("nothing was signed; repeat `katydid key rotate` first. To revoke a key "
                                  "before that, add --force");
+    } else if (trust_lacks_rival(trust)) {
+        print_notice("warning: the agent lacks an earlier change of yours; a host that has kept it can still "
+                     "undo all later grants and settings, until you run `katydid key rotate root`");
+        if (!may_fork && !gate_ask("sign anyway?"))
+            return print_failure("nothing was signed; rotate first, or confirm at a terminal");
     } else if (seen_get(trust->seen, seen_key_of_successor(&head.id.hash))) {
         print_notice("warning: the agent lacks the last change that you signed with the root key");
         if (!may_fork && !gate_ask("sign without it? That undoes it, unless it is a revocation."))

@@ -74,18 +74,13 @@ static void print_entries(const json_t *rows, FILE *out)
     grid_print(&grid, out);
 }
 
-static bool is_own(const struct trust *trust, const struct authority_log_entry *entry)
-{
-    return seen_get(trust->seen, seen_key_of_own_entry(buffer_view(&entry->envelope))) != 0;
-}
-
 // Returns the number of the user's last checkpoint up to `entry`, or 0. With `is_recovery`, only one that
 // replaced the recovery key counts, because that key's thief can sign checkpoints too.
 static uint64_t find_reviewed(const struct trust *trust, const struct authority_log_entry *entry,
                               bool is_recovery)
 {
     for (; entry; entry = entry->previous)
-        if (entry == entry->checkpoint && is_own(trust, entry) &&
+        if (entry == entry->checkpoint && trust_has_signed(trust, entry) &&
             !(is_recovery && public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery)))
             return entry->number;
     return 0;
@@ -98,10 +93,7 @@ static bool warn_of_missing(const struct trust *trust)
     for (size_t i = authority_log_index_of(log, find_reviewed(trust, log->checkpoint, false));
          i < log->entry_count; i++) {
         const struct authority_log_entry *parent = log->entries[i];
-        uint64_t missing = seen_get(trust->seen, seen_key_of_successor(&parent->id.hash));
-        for (size_t k = i + 1; missing && k < log->entry_count; k++)
-            missing -= log->entries[k]->previous == parent && is_own(trust, log->entries[k]);
-        if (!missing)
+        if (!trust_count_missing(trust, parent))
             continue;
         print_notice(
             "warning: the agent lacks a change that you signed after entry %llu, and `key rotate` here "
@@ -116,7 +108,7 @@ static void warn_of_forked(const struct trust *trust)
 {
     for (size_t i = 0; i < trust->log.entry_count; i++) {
         const struct authority_log_entry *entry = trust->log.entries[i];
-        if (!entry->is_void && !authority_log_is_active(&trust->log, entry) && is_own(trust, entry))
+        if (!entry->is_void && !authority_log_is_active(&trust->log, entry) && trust_has_signed(trust, entry))
             print_notice(
                 "warning: the forked entry %s is yours, and the valid one with its number may be a thief's",
                 print_hex(&entry->id, ENTRY_ID_SIZE).text);
@@ -189,8 +181,8 @@ struct rotation {
     // it. A key cannot be revoked anew until its records are valid again, because only then does the agent
     // list them.
     struct buffer revoked, expiring;
-    // Owned: has the name that an operator had when the user revoked it or changed its scope after
-    // `accepted`
+    // Owned: has the name that an operator had when the user revoked it, or changed its scope or expiry,
+    // after `accepted`. The value is true unless --keep names that change.
     json_t *changed_names;
     struct key_rights *rights; // owned; of each operator before the checkpoint
     size_t rights_count;
@@ -374,10 +366,14 @@ static void survey_operators(const struct command_line *line, struct rotation *r
             if (!entry->is_void && entry->entry.change == AUTHORITY_OPERATOR &&
                 !authority_log_is_active(&trust->log, entry))
                 buffer_add(&rotation->disturbed, &id, sizeof id); // by a fork
-        } else if (is_kept(line, entry) || (!entry->is_void && is_own(trust, entry))) {
-            const struct authority_log_entry *grant = has_list(entry) ? find_grant(entry, entry) : NULL;
-            if (grant)
-                json_object_set_new(rotation->changed_names, grant->entry.operator_.name, json_true());
+        } else if (is_kept(line, entry) || (!entry->is_void && trust_has_signed(trust, entry))) {
+            const bool is_expiry = entry->entry.change == AUTHORITY_OPERATOR && !is_kept(line, entry) &&
+                                   entry->entry.operator_.not_after_ms && find_grant(entry, entry->previous);
+            const struct authority_log_entry *grant =
+                has_list(entry) || is_expiry ? find_grant(entry, entry) : NULL;
+            if (grant && !json_object_get(rotation->changed_names, grant->entry.operator_.name))
+                json_object_set_new(rotation->changed_names, grant->entry.operator_.name,
+                                    json_boolean(!is_kept(line, entry)));
         } else if (!entry->is_void && !entry->entry.revoke.more &&
                    authority_log_find_operator(&trust->log, &id)) {
             buffer_add(&rotation->disturbed, &id, sizeof id);
@@ -394,8 +390,9 @@ static bool is_in(const struct buffer *ids, const struct node_id *id)
 static int pass_kept(const struct command_line *line, struct rotation *rotation,
                      const struct authority_log_entry *entry)
 {
-    struct gate_origin origin = {
-        .author = "a root key", .id = entry->id, .is_unproven = !is_own(&rotation->session.trust, entry)};
+    struct gate_origin origin = {.author = "a root key",
+                                 .id = entry->id,
+                                 .is_unproven = !trust_has_signed(&rotation->session.trust, entry)};
     snprintf(origin.subject, sizeof origin.subject, "entry %s", print_hex(&entry->id, ENTRY_ID_SIZE).text);
     return gate_pass(
         &(struct signer){.line = line}, &origin,
@@ -413,7 +410,7 @@ static bool copies_foreign_grant(const struct command_line *line, const struct r
             valid = valid->previous;
         if (grant == valid)
             break;
-        if (!is_own(&rotation->session.trust, grant) && !is_kept(line, grant))
+        if (!trust_has_signed(&rotation->session.trust, grant) && !is_kept(line, grant))
             return true;
     }
     return false;
@@ -553,7 +550,7 @@ static int pass_accepted(const struct command_line *line, struct rotation *rotat
     if (!command_line_has(line, "head") || rotation->has_other_branch)
         for (const struct authority_log_entry *at = head; at && at->number >= rotation->review_number;
              at = at->previous)
-            origin.is_unproven |= !is_own(&rotation->session.trust, at);
+            origin.is_unproven |= !trust_has_signed(&rotation->session.trust, at);
     if (!gate_has_doubt(&origin))
         return COMMAND_DONE;
     snprintf(origin.subject, sizeof origin.subject, "the log up to entry %llu",
@@ -608,11 +605,12 @@ static void print_rotated(const struct rotation *rotation, const json_t *rows, b
         print_line("if a valid entry is not yours, repeat this with --head and the last entry before it");
 }
 
-static bool has_other_rights(const struct rotation *rotation, const struct authority_log_operator *key)
+static bool is_change_undone(const struct rotation *rotation, const struct authority_log_operator *key)
 {
     const struct key_rights after = rights_of(key),
                             *before = FIND_BY(rotation->rights, rotation->rights_count, id, &key->id);
-    return !before || !hash_equal(&before->digest, &after.digest);
+    return !before || !hash_equal(&before->digest, &after.digest) ||
+           json_is_true(json_object_get(rotation->changed_names, key->name));
 }
 
 static void warn_of_revived(const struct rotation *rotation)
@@ -629,7 +627,7 @@ static void warn_of_revived(const struct rotation *rotation)
             print_notice("warning: %s was revoked, and is valid again; unless the thief did that, run "
                          "`katydid key revoke %s` now",
                          key->name, key->name);
-        else if (!key->is_revoked && has_other_rights(rotation, key))
+        else if (!key->is_revoked && is_change_undone(rotation, key))
             print_notice("warning: the last change of %s is undone; check `katydid key list`, and repeat it "
                          "if it was yours",
                          key->name);
