@@ -1,5 +1,4 @@
-// key_rotate.c - `key rotate` replaces a root key by signing a checkpoint (crdt/root_keys.h), and `key log`
-// shows the entries that the checkpoint will accept or void.
+// key_rotate.c - `key rotate` replaces a root key by signing a checkpoint (crdt/root_keys.h).
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,149 +8,16 @@
 #include "node/cli/client/seen_versions.h"
 #include "node/cli/client/sign_gate.h"
 #include "node/cli/client/verified_nodes.h"
-#include "node/cli/commands/audit/change_text.h"
 #include "node/cli/commands/fleet/key.h"
+#include "node/cli/commands/fleet/key_log.h"
 #include "node/cli/commands/fleet/min_version.h"
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
-#include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 #include "proto/base/version.h"
-
-enum { ENTRY_ID_SIZE = 8 }; // bytes that are shown; a thief must not be able to match them
-
-// ---- the log ----
-
-static const char *state_of(const struct authority_log *log, const struct authority_log_entry *entry)
-{
-    return entry->is_void ? "void" : authority_log_is_active(log, entry) ? "valid" : "forked";
-}
-
-static json_t *entry_document(struct session *session, const struct authority_log_entry *entry)
-{
-    CLEANUP(change_text_deinit) struct change_text text = {0};
-    const struct node_id signer = node_id_of(&entry->signer), key = node_id_of(&entry->entry.operator_.key);
-    change_text_of_authority(session, &entry->entry, &text);
-    return json_pack(
-        "{s:o, s:o, s:o, s:s, s:o, s:s, s:s, s:o, s:o}", "number", document_number(entry->number), "id",
-        document_hex(&entry->id, HASH_SIZE), "parent", document_hex(&entry->entry.previous, HASH_SIZE),
-        "state", state_of(&session->trust.log, entry), "signer", document_hex(&signer, sizeof signer),
-        "action", entry->entry.revoke.more ? "records of" : text.action, "subject", text.subject, "key",
-        entry->entry.change == AUTHORITY_OPERATOR ? document_hex(&key, sizeof key) : json_null(), "detail",
-        document_bytes(buffer_view(&text.detail)));
-}
-
-// Returns a new array of the entries from the one with `number` on.
-static json_t *list_entries(struct session *session, uint64_t number)
-{
-    const struct authority_log *log = &session->trust.log;
-    json_t *rows = json_array();
-    for (size_t i = authority_log_index_of(log, number); i < log->entry_count; i++)
-        json_array_append_new(rows, entry_document(session, log->entries[i]));
-    return rows;
-}
-
-static void print_entries(const json_t *rows, FILE *out)
-{
-    static const char *const HEADINGS[] = {"NUMBER", "ENTRY", "STATE", "CHANGE", "DETAIL"};
-    CLEANUP(grid_deinit) struct grid grid = {0};
-    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-        const char *key = json_string_value(json_object_get(row, "key"));
-        AUTO_FREE char *change = print_new("%s %s%s", result_text(row, "action"), result_text(row, "subject"),
-                                           key ? print_format(" (%.8s)", key).text : "");
-        grid_add(&grid,
-                 print_format("%lld", (long long)json_integer_value(json_object_get(row, "number"))).text);
-        grid_add(&grid, print_format("%.*s", 2 * ENTRY_ID_SIZE, result_text(row, "id")).text);
-        grid_add(&grid, result_text(row, "state"));
-        grid_add(&grid, change);
-        grid_add(&grid, result_text(row, "detail"));
-    }
-    grid_print(&grid, out);
-}
-
-// Returns the number of the user's last checkpoint up to `entry`, or 0. With `is_recovery`, only one that
-// replaced the recovery key counts, because that key's thief can sign checkpoints too.
-static uint64_t find_reviewed(const struct trust *trust, const struct authority_log_entry *entry,
-                              bool is_recovery)
-{
-    for (; entry; entry = entry->previous)
-        if (entry == entry->checkpoint && trust_has_signed(trust, entry) &&
-            !(is_recovery && public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery)))
-            return entry->number;
-    return 0;
-}
-
-// Warns and returns true if the log lacks an entry that the user has signed since their last checkpoint.
-static bool warn_of_missing(const struct trust *trust)
-{
-    const struct authority_log *log = &trust->log;
-    for (size_t i = authority_log_index_of(log, find_reviewed(trust, log->checkpoint, false));
-         i < log->entry_count; i++) {
-        const struct authority_log_entry *parent = log->entries[i];
-        if (!trust_count_missing(trust, parent))
-            continue;
-        print_notice(
-            "warning: the agent lacks a change that you signed after entry %llu, and `key rotate` here "
-            "would undo it; use a node that has it",
-            (unsigned long long)parent->number);
-        return true;
-    }
-    return false;
-}
-
-static void warn_of_forked(const struct trust *trust)
-{
-    for (size_t i = 0; i < trust->log.entry_count; i++) {
-        const struct authority_log_entry *entry = trust->log.entries[i];
-        if (!entry->is_void && !authority_log_is_active(&trust->log, entry) && trust_has_signed(trust, entry))
-            print_notice(
-                "warning: the forked entry %s is yours, and the valid one with its number may be a thief's",
-                print_hex(&entry->id, ENTRY_ID_SIZE).text);
-    }
-}
-
-int key_log(const struct command_line *line)
-{
-    CLEANUP(session_close) struct session session = {0};
-    RETURN_IF_ERROR(session_open(line, &session));
-    json_auto_t *rows = list_entries(&session, 0);
-    RESULT_SHOW(json_incref(rows), print_entries(rows, stdout));
-    warn_of_missing(&session.trust);
-    warn_of_forked(&session.trust);
-    if (root_keys_find_gap(&session.trust.log))
-        print_notice(CHANGE_VOID_GAP_TEXT);
-    for (size_t i = 0; i < session.trust.log.entry_count; i++) {
-        if (!root_keys_is_unreviewed(&session.trust.log, session.trust.log.entries[i]))
-            continue;
-        print_notice("void entries have no effect; repeat those that were yours, and then end the report in "
-                     "`status` with `katydid key rotate root` on this node");
-        break;
-    }
-    return COMMAND_DONE;
-}
-
-// Finds the one entry whose id starts with `text`, the value of `option`.
-static int find_entry(const struct authority_log *log, const char *option, const char *text,
-                      const struct authority_log_entry **ret)
-{
-    size_t count = 0;
-    for (size_t i = 0; strlen(text) >= (size_t)2 * ENTRY_ID_SIZE && i < log->entry_count; i++) {
-        if (!text_starts_with(print_hex(&log->entries[i]->id, HASH_SIZE).text, text))
-            continue;
-        *ret = log->entries[i];
-        count++;
-    }
-    return count == 1 ? COMMAND_DONE
-                      : print_status(COMMAND_NOT_FOUND,
-                                     "--%s %.70s: %s entry has this id; copy it from the column ENTRY of "
-                                     "`katydid key log`",
-                                     option, text, count ? "more than one" : "no");
-}
 
 // ---- the keys ----
 
@@ -283,7 +149,7 @@ static int select_accepted(const struct command_line *line, struct rotation *rot
     const struct authority_log *log = &rotation->session.trust.log;
     const char *text = command_line_find(line, "head");
     if (text)
-        RETURN_IF_ERROR(find_entry(log, "head", text, &rotation->accepted));
+        RETURN_IF_ERROR(key_log_find_entry(log, "head", text, &rotation->accepted));
     else if (log->has_fork || !log->chain_count)
         return print_failure(
             "the authority log has no single last entry; find the last of yours with `katydid "
@@ -292,14 +158,14 @@ static int select_accepted(const struct command_line *line, struct rotation *rot
         rotation->accepted = log->chain[log->chain_count - 1];
     const struct authority_log_entry *kept;
     for (size_t i = 0; (text = command_line_find_nth(line, "keep", i)); i++)
-        RETURN_IF_ERROR(find_entry(log, "keep", text, &kept));
+        RETURN_IF_ERROR(key_log_find_entry(log, "keep", text, &kept));
     rotation->has_other_branch = log->has_fork || rotation->accepted->is_void;
     rotation->signer.number = rotation->accepted->number;
     rotation->signer.previous = rotation->accepted->id.hash;
     rotation->review_number =
-        find_reviewed(&rotation->session.trust, rotation->accepted, rotation->is_recovery) + 1;
+        key_log_find_reviewed(&rotation->session.trust, rotation->accepted, rotation->is_recovery) + 1;
     rotation->drops_root = rotation->is_recovery && rotation->accepted->checkpoint != log->checkpoint;
-    rotation->lacks_own = warn_of_missing(&rotation->session.trust);
+    rotation->lacks_own = key_log_warn_of_missing(&rotation->session.trust);
     return COMMAND_DONE;
 }
 
@@ -393,7 +259,7 @@ static int pass_kept(const struct command_line *line, struct rotation *rotation,
     struct gate_origin origin = {.author = "a root key",
                                  .id = entry->id,
                                  .is_unproven = !trust_has_signed(&rotation->session.trust, entry)};
-    snprintf(origin.subject, sizeof origin.subject, "entry %s", print_hex(&entry->id, ENTRY_ID_SIZE).text);
+    snprintf(origin.subject, sizeof origin.subject, "entry %s", print_hex(&entry->id, KEY_LOG_ID_SIZE).text);
     return gate_pass(
         &(struct signer){.line = line}, &origin,
         bytes_of_text("It was not signed with this key directory. A thief can imitate an entry of yours.\n"));
@@ -434,7 +300,7 @@ static void sign_again(struct rotation *rotation, const struct authority_log_ent
 static int keep_entry(const struct command_line *line, struct rotation *rotation,
                       const struct authority_log_entry *entry)
 {
-    const struct print_text text = print_hex(&entry->id, ENTRY_ID_SIZE);
+    const struct print_text text = print_hex(&entry->id, KEY_LOG_ID_SIZE);
     if (entry->entry.change == AUTHORITY_CHECKPOINT || entry->entry.revoke.more)
         return print_usage("--keep %s: only a grant, a revocation, voters or a setting can be kept",
                            text.text);
@@ -555,9 +421,9 @@ static int pass_accepted(const struct command_line *line, struct rotation *rotat
         return COMMAND_DONE;
     snprintf(origin.subject, sizeof origin.subject, "the log up to entry %llu",
              (unsigned long long)head->number);
-    json_auto_t *rows = list_entries(&rotation->session, MIN_OF(rotation->review_number, head->number));
+    json_auto_t *rows = key_log_list(&rotation->session, MIN_OF(rotation->review_number, head->number));
     json_array_remove(rows, json_array_size(rows) - 1); // the new checkpoint
-    print_entries(rows, stderr);
+    key_log_print(rows, stderr);
     if (rotation->has_other_branch)
         print_notice("the log has a fork; `katydid key log` says which of its entries are yours");
     return gate_pass(&(struct signer){.line = line}, &origin,
@@ -589,7 +455,7 @@ static void sign_expiries(struct rotation *rotation)
 static void print_rotated(const struct rotation *rotation, const json_t *rows, bool has_voided)
 {
     const char *what = rotation->is_recovery ? "recovery" : "root";
-    print_entries(rows, stdout);
+    key_log_print(rows, stdout);
     putchar('\n');
     print_line("the old %s key is revoked; the new one is in %s", what, rotation->path);
     if (rotation->drops_root)
@@ -669,7 +535,7 @@ int key_replace(const struct command_line *line, bool is_recovery)
     }
     seen_raise_number(session->trust.seen, key_of_term(log), rotation.term);
     RETURN_IF_ERROR(install_successor(&rotation));
-    json_auto_t *rows = list_entries(session, rotation.review_number);
+    json_auto_t *rows = key_log_list(session, rotation.review_number);
     RESULT_SHOW(json_pack("{s:s, s:o, s:O}", "name", is_recovery ? "recovery-key" : KEY_ROOT_NAME, "file",
                           document_text(rotation.path), "entries", rows),
                 print_rotated(&rotation, rows, log->rewind_count != rewind_count));
