@@ -117,13 +117,6 @@ class Shares(fleet_case.FleetCase):
         self.assertIn("--triggers", self.node.run("add", "lab/more", "--event", "lab/go*", "--workers", *self.guest, *fleet.USER, "--", "true",
                                                   status=fleet.FAILED).stderr)
 
-    def test_so_do_event_patterns_with_an_inner_star(self):
-        self.start()
-        self.apply(["event: 'lab/*go'"] * 31)
-        self.node.run("add", "lab/prefix", "--event", "lab/go*", *self.guest, *fleet.USER, "--", "true")
-        self.assertIn("--triggers", self.node.run("add", "lab/more", "--event", "lab/*go", *self.guest, *fleet.USER, "--", "true",
-                                                  status=fleet.FAILED).stderr)
-
     def test_a_worker_brings_no_flood_of_triggers(self):
         self.start()
         peer = self.node

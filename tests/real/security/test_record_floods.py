@@ -47,6 +47,14 @@ class Floods(fleet_case.FleetCase):
         self.assertIn(count, range(3000, 4096))
         self.assert_is_named()
 
+    def test_event_patterns_with_an_inner_star(self):
+        def add(name, pattern, **options):
+            return self.node.run("add", name, "--event", pattern, "--operator", self.key_file, *fleet.USER, "--", "true", **options)
+        for number in range(31):
+            add(f"lab/j{number}", "lab/*go")
+        add("lab/prefix", "lab/go*")
+        self.assertIn("--triggers", add("lab/more", "lab/*go", status=fleet.FAILED).stderr)
+
     def test_runs_that_wait_for_an_offline_node(self):
         self.fleet.join("laptop", self.node, "--worker").stop()
         self.node.add("own", "--event", "lab/e", "--spread", "all", "--node", "laptop", "--", "true")

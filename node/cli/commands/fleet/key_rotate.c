@@ -540,12 +540,12 @@ int key_replace(const struct command_line *line, bool is_recovery)
                           document_text(rotation.path), "entries", rows),
                 print_rotated(&rotation, rows, log->rewind_count != rewind_count));
     warn_of_revived(&rotation);
-    if (command_line_has(line, "head"))
+    if (command_line_has(line, "head")) { // after a theft
         key_warn_of_copies(session);
-    if (command_line_has(line, "head")) // after a theft
         print_notice(
             "a device that joins with an earlier token obeys the old key until it reaches a peer of yours; "
             "run `katydid invite --revoke`, and replace those tokens and their images");
+    }
     return trust_remember_head(&session->trust);
 }
 
