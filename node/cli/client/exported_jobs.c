@@ -5,6 +5,7 @@
 
 #include "crdt/fair_share.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/root_keys.h"
 #include "node/cli/client/attach_choices.h"
 #include "node/cli/client/sign.h"
 #include "node/cli/output/print.h"
@@ -26,6 +27,31 @@ static struct hash key_of(const struct trust *trust, const struct definition *jo
     return seen_key(SEEN_EXPORT, print_hex(&trust->log.fleet, HASH_SIZE).text, name);
 }
 
+// The mark is 1 + the highest authority number of the job's edits that were exported under `checkpoint`,
+// which may be NULL.
+static struct hash key_of_edits(const struct trust *trust, const struct definition *job,
+                                const struct authority_log_entry *checkpoint)
+{
+    struct node_id term = {{2}};
+    if (checkpoint)
+        memcpy(&term, &checkpoint->id, sizeof term);
+    return key_of(trust, job, &term);
+}
+
+// Returns true if the user has exported an edit of the job that has since become tainted (gate_is_tainted()).
+static bool has_tainted_export(const struct trust *trust, const struct definition *job)
+{
+    const struct authority_log *log = &trust->log;
+    for (size_t i = 0; log->checkpoint && i <= log->entry_count; i++) {
+        const struct authority_log_entry *entry = i < log->entry_count ? log->entries[i] : NULL;
+        const uint64_t mark =
+            !entry || entry == entry->checkpoint ? seen_get(trust->seen, key_of_edits(trust, job, entry)) : 0;
+        if (mark && root_keys_find_undoing(log, mark - 1))
+            return true;
+    }
+    return false;
+}
+
 void exported_remember(const struct trust *trust, const struct definition *job, const struct node_id *author)
 {
     const struct hash all = key_of(trust, job, NULL), one = key_of(trust, job, author);
@@ -33,6 +59,9 @@ void exported_remember(const struct trust *trust, const struct definition *job, 
     seen_raise(trust->seen, all, seen_get(trust->seen, all) + !seen_get(trust->seen, one));
     seen_raise(trust->seen, one, stamp);
     seen_raise(trust->seen, key_of(trust, job, &UNKNOWN.key), stamp);
+    if (gate_is_edit(job))
+        seen_raise_number(trust->seen, key_of_edits(trust, job, trust->log.checkpoint),
+                          job->authority_number + 1);
     attach_choices_note_export(trust->seen, job);
 }
 
@@ -138,7 +167,7 @@ struct gate_origin exported_find_origin(const struct signer *signer, const struc
                                     : !gate_has_doubt(&found) && gate_is_adopted(signer, &origin))
             found = origin;
     }
-    if (void_count && !is_discarded(signer, job, &UNKNOWN.key))
+    if ((void_count || has_tainted_export(trust, job)) && !is_discarded(signer, job, &UNKNOWN.key))
         found = UNKNOWN;
     if (gate_has_doubt(&found))
         print_notice("this file may be an export; once you have deleted or checked all exports of jobs by "

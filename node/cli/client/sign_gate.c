@@ -57,10 +57,14 @@ bool gate_knows_pattern(const struct trust *trust, const struct trust_definition
     return seen_get(trust->seen, key_of_pattern(&version->signer_id, &version->definition, pattern)) != 0;
 }
 
+bool gate_is_edit(const struct definition *job)
+{
+    return job->version > 1 || job->incarnation > 1; // an edit of the highest version begins an incarnation
+}
+
 bool gate_is_tainted(const struct authority_log *log, const struct definition *job)
 {
-    // An edit of the highest version number begins the next incarnation.
-    return (job->version > 1 || job->incarnation > 1) && root_keys_find_undoing(log, job->authority_number);
+    return gate_is_edit(job) && root_keys_find_undoing(log, job->authority_number);
 }
 
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version)
@@ -72,7 +76,7 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
              name_short_job(origin.job));
     origin.attached = job->files.attached;
     origin.is_outdated = shown_outranks(trust, version);
-    origin.is_tainted = !origin.is_denied && gate_is_tainted(&trust->log, job);
+    origin.is_tainted = gate_is_tainted(&trust->log, job);
     origin.is_denied |= origin.is_tainted;
     return origin;
 }
@@ -117,9 +121,11 @@ void gate_remember_files(const struct trust *trust, const struct definition *job
 static bool keeps_unseen_files(const struct signer *signer, const struct gate_origin *origin,
                                const struct definition *definition)
 {
-    return origin->attached.size_bytes && gate_is_adopted(signer, origin) &&
-           content_ref_equal(&origin->attached, &definition->files.attached) &&
-           !seen_get(signer->trust->seen, key_of_files(&origin->attached));
+    if (!origin->attached.size_bytes || !content_ref_equal(&origin->attached, &definition->files.attached))
+        return false;
+    return origin->is_tainted || // the edit may have signed a thief's files unseen
+           (gate_is_adopted(signer, origin) &&
+            !seen_get(signer->trust->seen, key_of_files(&origin->attached)));
 }
 
 // Returns true if another key's job would get a user, nodes, gateways or values that its author may not use.
@@ -147,7 +153,7 @@ void gate_judge_job(const struct signer *signer, struct gate_origin *origin,
 
 static void warn_of_files(const struct gate_origin *origin, const struct content_ref *files)
 {
-    print_notice("warning: %s, by %s, has attached files that you have never signed; to see them, run "
+    print_notice("warning: %s, by %s, has attached files that you may never have seen; to see them, run "
                  "`katydid fetch %s --content %s-%llu`",
                  origin->subject, origin->author, name_short_job(origin->job),
                  print_hex(&files->hash, HASH_SIZE).text, (unsigned long long)files->size_bytes);

@@ -40,6 +40,7 @@ struct gate_origin {                  // the verified record that the content wa
 // Returns the origin for a record of `signer`. The caller adds the subject and further doubts.
 struct gate_origin gate_origin_of(const struct trust *trust, const struct node_id *signer,
                                   const struct record_id *id, enum permission permission);
+bool gate_is_edit(const struct definition *job); // false if the version can have copied no other
 // Returns true if the version is an edit that was signed while a root key's thief had entries in force. It
 // outlasts the rotation, with whatever the thief had changed before.
 bool gate_is_tainted(const struct authority_log *log, const struct definition *job);

@@ -1,12 +1,10 @@
 # test_root_keys.py - runs the procedures of docs/guides/root-keys.md against a thief with a copy of the key.
-import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
 import time
 
-import control
 import fleet
 import fleet_case
 import needs
@@ -14,14 +12,17 @@ import processes
 import released
 import store_files
 import suite
+import test_history_forgery as forgery
 from security_guide import Desk
 
 ACCEPT = "--accept", "all"
+AUTHORITY = 0x02
 REACH_WORKER = ("exec", *fleet.USER, "--node", "worker", "--", "true")  # fails while the worker changes its home
 
 
 class RootKeys(Desk):
     guide = "root-keys.md"
+    sign, put = forgery.Forgery.sign, forgery.Forgery.put
 
     def setUp(self):
         super().setUp()
@@ -128,6 +129,19 @@ class RootKeys(Desk):
         self.assertIn("planted", self.one.run("revert", "backup", status=fleet.FAILED).stderr)
         self.assertEqual(self.key_findings(), [])
 
+    def test_so_are_its_earlier_exports_and_its_files(self):
+        self.one.add("backup", "--", "true")
+        entry, script = self.head(), pathlib.Path(self.folder, "run.sh")
+        script.write_text("planted")
+        self.as_thief(self.one, *self.grant_thief(self.one), "set", "backup", "--attach", str(script))
+        self.one.run("set", "backup", "--note", "after")
+        exported = self.one.run("export").stdout
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
+        self.await_recovery_of(self.one)
+        self.assertIn("--content", self.one.run("set", "backup", "--note", "later", status=fleet.FAILED).stderr)
+        self.one.run("rm", "backup")
+        self.assertIn("exports:void", self.one.run("apply", "-", stdin=exported, status=fleet.FAILED).stderr)
+
     def test_the_repair_of_such_a_service_does_not_fall_back_to_it(self):
         self.one.add("web", "--restart", "always", "--spread", "all", "--", "sleep", "600")
         entry = self.head()
@@ -189,6 +203,21 @@ class RootKeys(Desk):
         entry = self.put_decoy("bob")
         self.one.run("key", "revoke", "bob")
         self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry, "--keep", self.head())
+        self.await_recovery_of(self.one)
+        self.assertEqual(self.states()["bob"], "ended")
+
+    def test_so_does_one_that_the_thief_has_renamed_meanwhile(self):
+        public = bytes.fromhex(dict(line.split() for line in pathlib.Path(self.one.operator("bob")).read_text().splitlines())["public"])
+        self.node, self.key_file, self.stamp, entry = self.one, os.path.join(self.stolen, "root.key"), 0, self.head()
+
+        def rename(name):
+            last = self.one.ask("key", "log")[-1]
+            grant = forgery.encode({1: public, 2: name, 3: forgery.encode({1: b"*", 3: b"*", 4: b"*"})})
+            self.put(AUTHORITY, {1: last["number"] + 1, 2: bytes.fromhex(last["id"]), 3: grant})
+        rename(b"robert")
+        self.one.run("key", "grant", "robert", "--namespace", "lab")
+        rename(b"bob")
+        self.assertIn("bob", self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry).stderr)
         self.await_recovery_of(self.one)
         self.assertEqual(self.states()["bob"], "ended")
 

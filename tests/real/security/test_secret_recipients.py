@@ -53,7 +53,9 @@ class Recipients(fleet_case.FleetCase):
         self.fleet.join("shed", self.node, start=False)
         self.node.run("secret", "set", "TOKEN", "--node", "nas", stdin="first")
         self.node.run("--keys", self.fleet.path("annas"), "--operator", self.node.operator("anna"), "secret", "rm", "TOKEN")
-        self.assertIn("shed", self.node.run("secret", "set", "TOKEN", stdin="unasked", status=fleet.FAILED).stderr)
+        for keys in self.fleet.keys, self.fleet.path("fresh"):
+            refusal = self.node.run("--keys", keys, "--operator", f"{self.fleet.keys}/operator.key", "secret", "set", "TOKEN", stdin="unasked", status=fleet.FAILED)
+            self.assertIn("shed", refusal.stderr)
 
     def test_a_narrower_selection_names_the_nodes_that_it_drops(self):
         self.fleet.join("till", self.node, "--worker")

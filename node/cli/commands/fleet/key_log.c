@@ -108,8 +108,10 @@ int key_log(const struct command_line *line)
     for (size_t i = 0; i < session.trust.log.entry_count; i++) {
         if (!root_keys_is_unreviewed(&session.trust.log, session.trust.log.entries[i]))
             continue;
-        print_notice("void entries have no effect; repeat those that were yours, and then end the report in "
-                     "`status` with `katydid key rotate root` on this node");
+        print_notice(
+            "void entries have no effect, but edits that were made meanwhile may keep a thief's changes: "
+            "check `katydid history --diff`, repeat the entries that were yours, and then end the report in "
+            "`status` with `katydid key rotate root` on this node");
         break;
     }
     return COMMAND_DONE;

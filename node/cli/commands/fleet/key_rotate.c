@@ -47,9 +47,9 @@ struct rotation {
     // it. A key cannot be revoked anew until its records are valid again, because only then does the agent
     // list them.
     struct buffer revoked, expiring;
-    // Owned: has the name that an operator had when the user revoked it, or changed its scope or expiry,
-    // after `accepted`. The value is true unless --keep names that change.
-    json_t *changed_names;
+    // Owned: has the id and the name that an operator had when the user revoked it, or changed its scope or
+    // expiry, after `accepted`. The value is true unless --keep names that change.
+    json_t *changed;
     struct key_rights *rights; // owned; of each operator before the checkpoint
     size_t rights_count;
 };
@@ -65,7 +65,7 @@ static void rotation_deinit(struct rotation *rotation)
     buffer_deinit(&rotation->disturbed);
     buffer_deinit(&rotation->revoked);
     buffer_deinit(&rotation->expiring);
-    json_decref(rotation->changed_names);
+    json_decref(rotation->changed);
     free(rotation->rights);
 }
 
@@ -214,11 +214,28 @@ static struct key_rights rights_of(const struct authority_log_operator *key)
     return (struct key_rights){key->id, hasher_finish(&hasher)};
 }
 
+// Notes a change by the user, unless a later one of that key or name is noted. The thief can rename keys.
+static void note_change(struct rotation *rotation, const struct authority_log_entry *grant, bool is_kept)
+{
+    const struct node_id id = node_id_of(subject_of(grant));
+    json_auto_t *change = json_object();
+    json_object_set_new(change, grant->entry.operator_.name, json_boolean(!is_kept));
+    json_object_set_new(change, print_hex(&id, sizeof id).text, json_boolean(!is_kept));
+    json_object_update_missing(rotation->changed, change);
+}
+
+// Returns what note_change() has stored for the key's id or name, or NULL.
+static const json_t *find_change(const struct rotation *rotation, const struct authority_log_operator *key)
+{
+    const json_t *by_id = json_object_get(rotation->changed, print_hex(&key->id, sizeof key->id).text);
+    return by_id ? by_id : json_object_get(rotation->changed, key->name);
+}
+
 static void survey_operators(const struct command_line *line, struct rotation *rotation)
 {
     const struct trust *trust = &rotation->session.trust;
     const struct authority_log_entry *ancestor = rotation->accepted;
-    rotation->changed_names = json_object();
+    rotation->changed = json_object();
     rotation->rights = base_alloc(trust->log.operator_count, sizeof *rotation->rights);
     for (; rotation->rights_count < trust->log.operator_count; rotation->rights_count++)
         rotation->rights[rotation->rights_count] = rights_of(&trust->log.operators[rotation->rights_count]);
@@ -237,9 +254,8 @@ static void survey_operators(const struct command_line *line, struct rotation *r
                                    entry->entry.operator_.not_after_ms && find_grant(entry, entry->previous);
             const struct authority_log_entry *grant =
                 has_list(entry) || is_expiry ? find_grant(entry, entry) : NULL;
-            if (grant && !json_object_get(rotation->changed_names, grant->entry.operator_.name))
-                json_object_set_new(rotation->changed_names, grant->entry.operator_.name,
-                                    json_boolean(!is_kept(line, entry)));
+            if (grant)
+                note_change(rotation, grant, is_kept(line, entry));
         } else if (!entry->is_void && !entry->entry.revoke.more &&
                    authority_log_find_operator(&trust->log, &id)) {
             buffer_add(&rotation->disturbed, &id, sizeof id);
@@ -402,7 +418,7 @@ static int try_entries(struct rotation *rotation)
     const struct authority_log *log = &session->trust.log;
     for (const struct authority_log_operator *key = log->operators;
          key < log->operators + log->operator_count; key++)
-        if (is_in(&rotation->disturbed, &key->id) && json_object_get(rotation->changed_names, key->name))
+        if (is_in(&rotation->disturbed, &key->id) && find_change(rotation, key))
             buffer_add(&rotation->expiring, &key->id, sizeof key->id);
     return COMMAND_DONE;
 }
@@ -475,8 +491,7 @@ static bool is_change_undone(const struct rotation *rotation, const struct autho
 {
     const struct key_rights after = rights_of(key),
                             *before = FIND_BY(rotation->rights, rotation->rights_count, id, &key->id);
-    return !before || !hash_equal(&before->digest, &after.digest) ||
-           json_is_true(json_object_get(rotation->changed_names, key->name));
+    return !before || !hash_equal(&before->digest, &after.digest) || json_is_true(find_change(rotation, key));
 }
 
 static void warn_of_revived(const struct rotation *rotation)

@@ -216,7 +216,7 @@ static int confirm_foreign_choice(const struct secret_command *command, const st
     const struct seen_versions *seen = command->session.trust.seen;
     const struct authority_log_operator *author = find_other_author(command);
     const uint64_t last = seen_get(seen, key_of_last_value(draft));
-    if (!author || (last ? seen_get(seen, key_of_recipients(draft)) == last : !command->entry->active))
+    if (!author || (last && seen_get(seen, key_of_recipients(draft)) == last))
         return COMMAND_DONE;
     json_auto_t *nodes = list_nodes(&draft->nodes, false);
     AUTO_FREE char *names = result_join(nodes, SIZE_MAX);
