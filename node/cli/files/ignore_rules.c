@@ -103,7 +103,7 @@ struct users_file {    // the last answer of git, because one `apply` can attach
 };
 
 // Only git knows all the places that can set the file, and some depend on the checkout. A checkout can come
-// from a node, so git must use none of its settings.
+// from a node, so git must use none of its settings. Its owner can make git wait, hence the deadline.
 static char *find_users_file(int folder, const char *setup, struct arena *arena)
 {
     char path[PATH_MAX] = "";
@@ -111,7 +111,8 @@ static char *find_users_file(int folder, const char *setup, struct arena *arena)
     FILE *git = popen(
         arena_text_format(
             arena,
-            "exec </dev/null 2>/dev/null; cd /; %s git --git-dir=/proc/self/fd/%d/.git config --global "
+            "exec </dev/null 2>/dev/null; cd /; %s $(command -v timeout >/dev/null && echo timeout 10) "
+            "git --git-dir=/proc/self/fd/%d/.git config --global "
             "--includes --path core.excludesFile || "
             "git config --path core.excludesFile || echo \"${XDG_CONFIG_HOME:-$HOME/.config}/git/ignore\"",
             setup, inherited),
@@ -184,14 +185,6 @@ static int read_checkout(struct ignore_rules *rules, int folder)
                      arena_text_format(rules->arena, "%sinfo/exclude", repository));
 }
 
-// A third user's .git, as in /tmp, starts no checkout.
-static bool starts_checkout(int folder, uid_t owner)
-{
-    struct stat git;
-    return fstatat(folder, ".git", &git, AT_SYMLINK_NOFOLLOW) == 0 &&
-           (git.st_uid == owner || git.st_uid == geteuid());
-}
-
 int ignore_read(struct ignore_rules *rules, int folder)
 {
     struct stat git;
@@ -201,11 +194,19 @@ int ignore_read(struct ignore_rules *rules, int folder)
             rules->is_private_checkout = !(git.st_mode & (S_IRGRP | S_IROTH));
             rules->lists[IGNORE_GIT].newest = NULL; // a submodule inherits nothing
         }
-        if (rules->last == IGNORE_GIT && (!rules->only_excludes || starts_checkout(folder, geteuid())))
+        if (rules->last == IGNORE_GIT)
             RETURN_IF_ERROR(read_checkout(rules, folder));
     }
     RETURN_IF_ERROR(read_file(rules, IGNORE_GIT, folder, ".gitignore"));
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");
+}
+
+// A third user's .git, as in /tmp, starts no checkout.
+static bool starts_checkout(int folder, uid_t owner)
+{
+    struct stat git;
+    return fstatat(folder, ".git", &git, AT_SYMLINK_NOFOLLOW) == 0 &&
+           (git.st_uid == owner || git.st_uid == geteuid());
 }
 
 int ignore_read_parents(struct ignore_rules *rules, const char *path)

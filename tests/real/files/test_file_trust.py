@@ -171,7 +171,7 @@ class FileTrust(fleet_case.FleetCase):
         send = "katydid exec $U -n --attach %s -- sh -c 'find $KATYDID_FILES/' >list; grep sub/f list; test -z \"$(grep -F .env list)\""
         for name in ".git", ".gitignore", ".katydidignore":  # root's own, but anyone may have moved it there
             self.sh(f"echo '!.env' >p/drop/{name}; {send % 'p'}; rm p/drop/{name}")
-        self.sh(f"mkdir p/drop/.git; echo excludesfile >p/drop/.git/config; chown -R nobody p/drop/.git; {send % 'p'}; rm -r p/drop/.git")
+        self.sh(f"mkdir p/drop/.git; mkfifo p/drop/.git/HEAD; chown -R nobody p/drop/.git; {send % 'p'}; rm -r p/drop/.git")
         self.sh("echo sub >p/drop/.gitignore; " + send % "p/drop/sub")
         self.sh("rm p/drop/.gitignore; chmod 777 p; chown nobody p/.git*; " + send % "p")
 
