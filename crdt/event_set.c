@@ -186,6 +186,14 @@ size_t event_set_find_newest(const struct event_set *set, const struct node_id *
     return SIZE_MAX;
 }
 
+size_t event_set_index_after(const struct event_set *set, const struct event_set_item *item)
+{
+    const struct reconcile_item key = key_of(item);
+    size_t at;
+    const bool is_listed = sorted_find(SORTED(set->items, set->count, compare), &key, &at);
+    return at + is_listed;
+}
+
 static void insert_item(struct event_set *set, struct event_set_item *item)
 {
     const struct node_id *loser = find_loser(set, &item->owner);

@@ -130,6 +130,8 @@ bool event_set_has_delivery(const struct event_set_item *item, const struct hash
 // none.
 bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id) WARN_UNUSED;
 
+// Returns the index of the first event that is later than `item`, or the count.
+size_t event_set_index_after(const struct event_set *set, const struct event_set_item *item);
 // Returns the index of the owner's newest event, or SIZE_MAX if it has none.
 size_t event_set_find_newest(const struct event_set *set, const struct node_id *owner);
 // Returns true if this node refuses further events of the owner from its clients.

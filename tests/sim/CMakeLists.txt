@@ -36,7 +36,8 @@ target_link_options(scenario_topics PRIVATE LINKER:--wrap=links_send)
 target_link_options(scenario_swarm PRIVATE LINKER:--wrap=links_send)
 target_link_options(scenario_shared_time PRIVATE LINKER:--wrap=sync_on_want LINKER:--wrap=table_record_definition
                     LINKER:--wrap=ingest_peer_record LINKER:--wrap=worker_may_send
-                    LINKER:--wrap=ingest_peer_authority LINKER:--wrap=table_next_request_of)
+                    LINKER:--wrap=ingest_peer_authority LINKER:--wrap=table_next_request_of
+                    LINKER:--wrap=event_fires)
 target_link_options(scenario_silent_worker PRIVATE LINKER:--wrap=links_send)
 target_link_options(scenario_hostile_worker PRIVATE LINKER:--wrap=links_send LINKER:--wrap=worker_rule_from
                     LINKER:--wrap=worker_rule_to)

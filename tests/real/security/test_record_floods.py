@@ -6,9 +6,10 @@ import time
 import control
 import fleet
 import fleet_case
+import suite
 import test_history_forgery as forgery
 
-DEFINITION, SECRET, EVENT = 0x20, 0x24, 0x50
+DEFINITION, RUN_REQUEST, SECRET, EVENT = 0x20, 0x23, 0x24, 0x50
 REQUEST_SIZE = 100
 
 
@@ -32,6 +33,30 @@ class Floods(fleet_case.FleetCase):
 
     def assert_is_named(self):
         self.assertIn("guest has used up its share of the job table", " ".join(self.node.run("status", status=None).stdout.split()))
+
+    def event(self, name, expires_s=None):
+        return self.sign(EVENT, {1: b"lab", 2: name, 3: os.urandom(16), 5: int((expires_s or time.time() + 3600) * 1000), 7: self.number}, 4)
+
+    @suite.nightly
+    def test_cancellations_of_tasks(self):
+        name, now_ms = b"b.00000001.tmp%d" % (int(time.time()) // 3600 + 48), int(time.time() * 1000)
+        batch = self.job | {2: name, 100: 4, 101: 1, 620: b"b", 621: 1, 623: 1, 624: now_ms, 625: [forgery.encode({1: 1})], 5: now_ms << 16, 8: now_ms << 16}
+        cancel = {2: 2, 3: b"lab", 4: name, 5: b"\1" + bytes(15), 7: now_ms, 8: now_ms + 3600000, 10: 1, 11: self.number, 626: 3, 627: 2, 628: 256}
+        self.assertEqual(self.flood(lambda _: self.sign(RUN_REQUEST, cancel | {1: os.urandom(16)}, 9), 12000), 12000)
+        self.put(DEFINITION, batch)
+        self.node.add("own", "--", "true")
+        self.node.stop()
+        self.node.start()
+        self.node.run("run", "own", "--wait")
+        self.assertNotIn("not responding", self.node.log_text())
+
+    @suite.nightly
+    def test_events_that_expire_together(self):
+        triggers = [forgery.encode({1: 4, 7: b"lab/e", 13: 1 + number}) for number in range(16)]
+        self.put(DEFINITION, self.job | {2: b"j", 20: triggers, 50: 1, 52: b"nosuch"}, 5, 8)
+        expires_s = time.time() + 20
+        self.assertEqual(self.flood(lambda _: self.event(b"e", expires_s), 1100), 1100)  # 17,600 runs
+        fleet.wait_until(lambda: "share of waiting runs" in " ".join(self.node.run("status", status=None).stdout.split()), 30, "`status` names the key")
 
     def test_secrets(self):
         def secret(number):
@@ -61,7 +86,7 @@ class Floods(fleet_case.FleetCase):
         triggers = [forgery.encode({1: 4, 7: b"lab/e", 12: 1 + number}) for number in range(16)]
         for name in b"a", b"b":  # on every worker
             self.put(DEFINITION, self.job | {2: name, 20: triggers, 50: 1, 430: 1, 150: [b"one"]}, 5, 8)
-        self.flood(lambda _: self.sign(EVENT, {1: b"lab", 2: b"e", 3: os.urandom(16), 5: int(time.time() * 1000) + 3600000, 7: self.number}, 4), 200)
+        self.flood(lambda _: self.event(b"e"), 200)
         listing = fleet.wait_until(lambda: (done := self.node.run("queue", status=None)) and "laptop" in done.stdout and done, 60, "the worker is offline")
         self.assertIn(f"{4096 + 200}", listing.stdout)
         self.assertIn("than are counted", listing.stderr)

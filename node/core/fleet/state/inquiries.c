@@ -5,6 +5,7 @@
 #include "node/core/fleet/state/self.h"
 #include "node/ledger/attempt_table.h"
 #include "proto/base/sorted_array.h"
+#include "proto/base/time_units.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -132,15 +133,39 @@ struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
                                   const struct ledger_occurrence *subject, uint64_t delay_ms,
                                   size_t detail_size)
 {
-    const bool is_new = !inquiry_find(self, INQUIRY_STEP, subject);
-    if (is_new && inquiry_share_is_used_up(self, key))
+    if (!inquiry_find(self, INQUIRY_STEP, subject) && inquiry_share_is_used_up(self, key))
         return NULL;
     struct inquiry *inquiry = inquiry_open(self, INQUIRY_STEP, subject, delay_ms, detail_size);
-    if (is_new) {
-        inquiry->payer = *key;
-        share_charge(&self->inquiries.steps, &(struct share_owner){*key, SHARE_RESTRICTED}, SHARE_ONE);
-    }
+    inquiry_charge(self, inquiry, key);
     return inquiry;
+}
+
+void inquiry_charge(struct self *self, struct inquiry *inquiry, const struct node_id *key)
+{
+    if (!inquiry || !node_id_is_zero(&inquiry->payer))
+        return;
+    inquiry->payer = *key;
+    share_charge(&self->inquiries.steps, &(struct share_owner){*key, SHARE_RESTRICTED}, SHARE_ONE);
+}
+
+bool inquiry_admit_expiry(struct self *self, struct share_accounts *examined, const struct node_id *key)
+{
+    const struct share_amount limit = {.count = STEPS_PER_TRIGGER * trigger_limit(self, key)};
+    if (share_reaches(share_used(examined, key), limit) || inquiry_share_is_used_up(self, key)) {
+        self->inquiries.survey.skipped_key = *key;
+        self->inquiries.survey.skipped_ms = self->now_ms;
+        return false;
+    }
+    if (limit.count)
+        share_charge(examined, &(struct share_owner){*key, SHARE_RESTRICTED}, SHARE_ONE);
+    return true;
+}
+
+bool inquiry_has_skipped(const struct self *self, const struct node_id *key)
+{
+    const struct inquiry_survey *survey = &self->inquiries.survey;
+    return inquiry_share_is_used_up(self, key) ||
+           (node_id_equal(&survey->skipped_key, key) && self->now_ms < survey->skipped_ms + HOUR_MS);
 }
 
 void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key)

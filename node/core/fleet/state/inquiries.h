@@ -77,8 +77,10 @@ struct inquiry_survey {                 // what reconcile/reconciler.h has last 
     uint64_t scan_ms;                   // monotonic time of the next look at all nodes
     uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
     size_t departed_count;
-    int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked
-    size_t checking_count; // of those, the jobs whose history is still being read
+    int64_t expired_ms;         // the transient jobs that expired up to this wall time have been checked
+    size_t checking_count;      // of those, the jobs whose history is still being read
+    struct node_id skipped_key; // the last for which inquiry_admit_expiry() has failed
+    uint64_t skipped_ms;        // monotonic
 };
 
 #define INQUIRY_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed.stamp`
@@ -86,7 +88,7 @@ struct inquiry_survey {                 // what reconcile/reconciler.h has last 
 struct inquiries {
     struct tree all; // owns them; ordered by kind and subject
     struct inquiry_queue queues[INQUIRY_KIND_COUNT];
-    struct share_accounts steps; // the INQUIRY_STEP of each key
+    struct share_accounts steps; // of each key, the INQUIRY_STEP and those about expired events
     struct timeout timer;        // for the next queries
     timer_callback *on_due;
     void *context;
@@ -134,6 +136,13 @@ struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
                                   const struct ledger_occurrence *subject, uint64_t delay_ms,
                                   size_t detail_size);
 bool inquiry_share_is_used_up(const struct self *self, const struct node_id *key);
+// Counts an inquiry, which may be NULL, towards that share until it is closed.
+void inquiry_charge(struct self *self, struct inquiry *inquiry, const struct node_id *key);
+// Returns true if a survey may examine one more expired event for a trigger of `key`. A key's events times
+// its triggers make millions. `examined` holds the counts of that survey.
+bool inquiry_admit_expiry(struct self *self, struct share_accounts *examined, const struct node_id *key);
+// Returns true if runs of the key go unrecorded because of that share, or have within the last hour.
+bool inquiry_has_skipped(const struct self *self, const struct node_id *key);
 // Queues an inquiry about a job of `key`, which is NULL if the job is unknown.
 void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key);
 // Takes the next inquiry from a lane with fewer than `limit` queries in progress. Returns NULL if there is

@@ -326,7 +326,10 @@ struct job {
     WRITTEN_BY(cancellations, struct cancellation_index *, cancellations);
     // Owned; one for each of the SPREAD_COUNT_MAX places of a chunk, or NULL if no task has been changed
     WRITTEN_BY(task_changes, struct jobs_task_state *, task_states);
-    WRITTEN_BY(task_changes, int64_t, task_states_until_ms);     // Unix time at which they are derived again
+    WRITTEN_BY(task_changes, int64_t, task_states_until_ms);    // Unix time at which they are derived again
+    WRITTEN_BY(task_changes, uint64_t, task_states_generation); // of the job table, when they last were
+    WRITTEN_BY(task_changes, uint64_t,
+               task_states_rest_ms); // monotonic; until then, requests wait for housekeeping
     WRITTEN_BY(job_outcomes, struct outcomes_heard *, reported); // owned; opaque, see outcomes_reported()
     TARGET_WRITTEN_BY(job_health, struct job_health, health);    // owned; see jobs_health()
 };

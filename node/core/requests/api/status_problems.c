@@ -433,7 +433,7 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     for (size_t i = 0; i < jobs->live.count; i++)
         if ((table = table_shares_find_used_up(jobs, &api->self->authority, &jobs->live.items[i].owner.id)))
             report_key(api, table, &jobs->live.items[i].owner.id, found);
-        else if (inquiry_share_is_used_up(api->self, &jobs->live.items[i].owner.id))
+        else if (inquiry_has_skipped(api->self, &jobs->live.items[i].owner.id))
             report_key(api, &SHARE_WAITING, &jobs->live.items[i].owner.id, found);
     for (size_t i = 0; i < nodes->count; i++)
         if (share_is_used_up(nodes, &nodes->items[i].owner.id, SHARE_DIRECTORY.budget))

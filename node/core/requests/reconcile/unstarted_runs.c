@@ -42,7 +42,8 @@ enum {
 
 struct pass {
     struct ingest *ingest;
-    uint64_t turn_ms; // delay of the next query that this node cannot answer itself
+    uint64_t turn_ms;               // delay of the next query that this node cannot answer itself
+    struct share_accounts examined; // see inquiry_admit_expiry()
 };
 
 struct expired {
@@ -97,6 +98,7 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
             ? task_nodes_explain(ingest->jobs, job)
             : reason_make(expired->is_overtaken ? REASON_VERSION_UNUSABLE : REASON_EXPIRED_WHILE_OFFLINE);
     inquiry_open_cause(ingest->self, &run, &cause, reason.packed, take_turn(pass, job, &cause));
+    inquiry_charge(ingest->self, inquiry_find(ingest->self, INQUIRY_CAUSE, &run), &job->spec.signer);
 }
 
 // Opens the inquiries for which this peer is responsible. If all nodes of a per-node job were offline, they
@@ -222,8 +224,12 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
         cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
         if (!is_due(ingest, job, cause.key.trigger, event))
             continue;
+        if (!inquiry_admit_expiry(ingest->self, &pass->examined, &job->spec.signer))
+            return;
         const struct ledger_occurrence run = jobs_occurrence(job, &cause.key);
         run_record_on_expiry(ingest->self, job, &run, is_late ? EVIDENCE_SYNC_MS : 0);
+        inquiry_charge(ingest->self, inquiry_find(ingest->self, INQUIRY_EXPIRED_RUN, &run),
+                       &job->spec.signer);
         if (!is_worker)
             examine(pass, job, cause);
         if (is_worker || job->spec.is_per_node)
@@ -233,7 +239,7 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
 
 void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t until_ms)
 {
-    struct pass pass = {ingest, 0};
+    struct pass pass = {.ingest = ingest};
     for (const struct table_run_request *row = NULL;
          (row = table_next_expiring(&ingest->self->table, since_ms, until_ms, row));)
         examine_request(&pass, row);
@@ -247,4 +253,5 @@ void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t unti
             NAME_INDEX_FOR_EACH (k, event_trigger_listeners(ingest->schedule), event->name)
                 examine_event(&pass, ingest->jobs->by_index[k], event);
     }
+    share_deinit(&pass.examined);
 }

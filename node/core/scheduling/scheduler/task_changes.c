@@ -13,6 +13,7 @@
 #define MODULE task_changes
 
 enum { REVIEW_MS = 60 * 1000 }; // no event says that a request has expired or become void
+enum { MANY_RECORD_COUNT = 64, REST_MS = 100 };
 
 struct change {
     const struct table_record *record;
@@ -22,12 +23,14 @@ struct change {
 struct changes {
     struct change *items; // owned
     size_t count, capacity;
-    int64_t until_ms; // Unix time at which the first pause ends, or of the next review
+    size_t record_count; // that were read
+    int64_t until_ms;    // Unix time at which the first pause ends, or of the next review
 };
 
 static void list_pauses(const struct job *job, int64_t wall_ms, struct changes *changes)
 {
     for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));) {
+        changes->record_count++;
         if (record->kind != TABLE_RECORD_RESUME || !record->is_live)
             continue;
         CLEANUP(arena_deinit) struct arena arena = {0};
@@ -56,6 +59,7 @@ static void list_requests(const struct self *self, const struct job *job, struct
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(&self->table, job->name, RUN_REQUEST_CANCEL, row));) {
         const struct task_change tasks = row->body.tasks;
+        changes->record_count++;
         if (table_run_request_is_denied(row) || row->body.incarnation != job->incarnation)
             continue;
         if (tasks.kind == TASK_CHANGE_CANCEL ||
@@ -91,6 +95,9 @@ void task_changes_apply(struct schedule *schedule, struct job *job)
     list_pauses(job, schedule->self->wall_ms, &changes);
     list_requests(schedule->self, job, &changes);
     OWN(job, task_states_until_ms) = changes.until_ms;
+    OWN(job, task_states_generation) = schedule->self->table.generation;
+    OWN(job, task_states_rest_ms) =
+        changes.record_count > MANY_RECORD_COUNT ? schedule->self->now_ms + REST_MS : 0;
     if (!changes.count && !job->task_states)
         return;
     struct jobs_task_state states[SPREAD_COUNT_MAX] = {0};
@@ -109,6 +116,18 @@ void task_changes_apply(struct schedule *schedule, struct job *job)
     jobs_leave_queue_all(schedule->jobs, job);
     task_backlog_invalidate(schedule, job);
     schedule_job(schedule, job);
+}
+
+void task_changes_on_request(struct schedule *schedule, struct job *job)
+{
+    if (job->task_states_generation == schedule->self->table.generation)
+        return;
+    if (schedule->self->now_ms >= job->task_states_rest_ms) {
+        task_changes_apply(schedule, job);
+    } else {
+        OWN(job, task_states_until_ms) = 0;
+        jobs_wake(schedule->jobs, job);
+    }
 }
 
 void task_changes_maintain(struct schedule *schedule, struct job *job)

@@ -10,6 +10,9 @@ struct schedule;
 
 // Brings jobs_task_state() up to date with the job table and the clock. Ignores jobs that are not chunks.
 void task_changes_apply(struct schedule *schedule, struct job *job);
+// The same after a request has changed. Thousands change together at a start, and each would read all others.
+// So this works once for each state of the table, and leaves a burst for a job with many to housekeeping.
+void task_changes_on_request(struct schedule *schedule, struct job *job);
 // The same for housekeeping, which does that work only when a pause has ended, and otherwise once a minute.
 void task_changes_maintain(struct schedule *schedule, struct job *job);
 

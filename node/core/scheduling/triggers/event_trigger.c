@@ -71,11 +71,13 @@ bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, 
     if (event->stamp < definition->relaxed_since &&
         run_version_init_at(&former, jobs, job, stamp_wall_ms(event->stamp)))
         quiet_ms = MAX_OF(quiet_ms, trigger_by_number(former.definition, index)->quiet_ms);
-    for (size_t i = set->count; quiet_ms && set->items[--i] != event;) {
+    // The search goes forward, so that those of all events together pass each event once.
+    for (size_t i = quiet_ms ? event_set_index_after(set, event) : set->count; i < set->count; i++) {
         const struct event_set_item *later = set->items[i];
         const int64_t at_ms = stamp_wall_ms(later->stamp);
-        if (at_ms - stamp_wall_ms(event->stamp) <= (int64_t)quiet_ms && later->expires_ms > valid_ms &&
-            event_trigger_matches(jobs->self, definition, trigger, later) &&
+        if (at_ms - stamp_wall_ms(event->stamp) > (int64_t)quiet_ms)
+            break;
+        if (later->expires_ms > valid_ms && event_trigger_matches(jobs->self, definition, trigger, later) &&
             !blackout_reason(job, index, at_ms))
             return true;
     }
@@ -96,7 +98,8 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
             cause_is_known(schedule->sources, job, trigger, &copy->id.hash))
             return false;
     return matches_event(schedule, job, trigger, event) &&
-           !event_trigger_is_debounced(schedule->jobs, job, trigger, event, schedule->self->wall_ms);
+           (blackout_reason(job, trigger, stamp_wall_ms(event->stamp)) || // which then decides
+            !event_trigger_is_debounced(schedule->jobs, job, trigger, event, schedule->self->wall_ms));
 }
 
 const struct backlog_source EVENT_TRIGGER_SOURCE = {.is_paced = true, .is_due = is_due};

@@ -355,7 +355,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     name_join_job(request->namespace_name, request->name, name);
     struct job *job = jobs_find(schedule->jobs, name);
     if (job && request->tasks.kind)
-        task_changes_apply(schedule, job);
+        task_changes_on_request(schedule, job);
     if (!schedule->self->is_ready || table_run_request_is_denied(row))
         return;
     JOBS_WORK_ON(schedule->jobs, job);

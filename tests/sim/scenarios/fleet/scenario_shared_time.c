@@ -1,5 +1,6 @@
 // scenario_shared_time.c - no worker takes a peer's time, and no pass over all jobs decodes them again and
 // again.
+#include "crdt/event_match.h"
 #include "crdt/table_record.h"
 #include "node/core/fleet/membership/fleet_membership.h"
 #include "node/core/fleet/transport/table_sync.h"
@@ -19,7 +20,7 @@ static const struct hash UNKNOWN = {{1}};
 
 static struct {
     struct sim *sim;
-    size_t want_counts[MODEST + 1], decode_count, rumor_count, request_count;
+    size_t want_counts[MODEST + 1], decode_count, rumor_count, request_count, match_count;
     uint64_t step;                     // of the peer, when it last served a request
     size_t step_count, step_count_max; // requests that it has served in that step, and in any
     uint8_t slow_type;                 // each such message of the greedy worker takes the peer 1 s
@@ -105,6 +106,18 @@ const struct table_run_request *__wrap_table_next_request_of(const struct table 
 {
     seen.request_count++;
     return __real_table_next_request_of(table, job, action, last);
+}
+
+bool __real_event_fires(const struct directory *directory, const struct definition *definition,
+                        const struct definition_trigger *trigger, const struct event_set_item *event);
+bool __wrap_event_fires(const struct directory *directory, const struct definition *definition,
+                        const struct definition_trigger *trigger, const struct event_set_item *event);
+
+bool __wrap_event_fires(const struct directory *directory, const struct definition *definition,
+                        const struct definition_trigger *trigger, const struct event_set_item *event)
+{
+    seen.match_count++;
+    return __real_event_fires(directory, definition, trigger, event);
 }
 
 static void want(struct sim *sim, size_t worker, size_t count)
@@ -311,6 +324,29 @@ static void a_listing_reads_the_cancellations_of_each_job_once(void **state)
     scenario_end(sim);
 }
 
+static void debouncing_does_not_compare_each_event_with_all_later_ones(void **state)
+{
+    (void)state;
+    enum { EVENT_COUNT = 200 };
+    static const struct definition_trigger QUIET = {
+        .kind = DEFINITION_EVENT, .name = "main/usb", .quiet_ms = 60000};
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[PEER], &(struct sim_job){.name = "settles", .waits = &QUIET});
+    sim_run(sim, SECONDS(5));
+    for (size_t i = 0; i < 2 * EVENT_COUNT; i++) {
+        const struct sim_record event = sim_job_emit(sim, i < EVENT_COUNT ? "usb" : "other", HOURS(1));
+        assert_int_equal(sim_client_put(sim, sim->nodes[PEER], event), SIM_PUT_ADDED);
+    }
+    sim_run(sim, SECONDS(5));
+    sim_node_kill(sim->nodes[PEER]); // a new owner lists all events at once
+    seen.match_count = 0;
+    sim_node_start(sim->nodes[PEER]);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "settles"), 1);
+    assert_in_range(seen.match_count, 1, 20 * EVENT_COUNT);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -320,6 +356,7 @@ int main(void)
         cmocka_unit_test(costly_rumors_of_a_worker_get_no_more_than_its_share),
         cmocka_unit_test(many_groups_cost_no_more_than_one),
         cmocka_unit_test(many_zones_cost_no_more_than_one),
+        cmocka_unit_test(debouncing_does_not_compare_each_event_with_all_later_ones),
         cmocka_unit_test(a_listing_reads_the_cancellations_of_each_job_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
