@@ -27,29 +27,34 @@ static struct hash key_of(const struct trust *trust, const struct definition *jo
     return seen_key(SEEN_EXPORT, print_hex(&trust->log.fleet, HASH_SIZE).text, name);
 }
 
-// The mark is 1 + the highest authority number of the job's edits that were exported under `checkpoint`,
-// which may be NULL.
+enum edits_mark { EDITS_NUMBER = 2, EDITS_STAMP }; // 1 + their highest authority number; their last export
+
+// Returns the key of a mark about the job's edits that were exported under `checkpoint`, which may be NULL.
 static struct hash key_of_edits(const struct trust *trust, const struct definition *job,
-                                const struct authority_log_entry *checkpoint)
+                                const struct authority_log_entry *checkpoint, enum edits_mark mark)
 {
-    struct node_id term = {{2}};
+    struct node_id term = {{0}};
     if (checkpoint)
         memcpy(&term, &checkpoint->id, sizeof term);
+    term.b[0] = (uint8_t)mark;
     return key_of(trust, job, &term);
 }
 
-// Returns true if the user has exported an edit of the job that has since become tainted (gate_is_tainted()).
-static bool has_tainted_export(const struct trust *trust, const struct definition *job)
+// Returns the stamp of the last export that may hold an edit which has since become tainted
+// (gate_is_tainted()), or 0.
+static uint64_t find_tainted_export(const struct trust *trust, const struct definition *job)
 {
     const struct authority_log *log = &trust->log;
+    uint64_t stamp = 0;
     for (size_t i = 0; log->checkpoint && i <= log->entry_count; i++) {
         const struct authority_log_entry *entry = i < log->entry_count ? log->entries[i] : NULL;
-        const uint64_t mark =
-            !entry || entry == entry->checkpoint ? seen_get(trust->seen, key_of_edits(trust, job, entry)) : 0;
+        if (entry && entry != entry->checkpoint)
+            continue;
+        const uint64_t mark = seen_get(trust->seen, key_of_edits(trust, job, entry, EDITS_NUMBER));
         if (mark && root_keys_find_undoing(log, mark - 1))
-            return true;
+            stamp = MAX_OF(stamp, seen_get(trust->seen, key_of_edits(trust, job, entry, EDITS_STAMP)));
     }
-    return false;
+    return stamp;
 }
 
 void exported_remember(const struct trust *trust, const struct definition *job, const struct node_id *author)
@@ -59,9 +64,12 @@ void exported_remember(const struct trust *trust, const struct definition *job, 
     seen_raise(trust->seen, all, seen_get(trust->seen, all) + !seen_get(trust->seen, one));
     seen_raise(trust->seen, one, stamp);
     seen_raise(trust->seen, key_of(trust, job, &UNKNOWN.key), stamp);
-    if (gate_is_edit(job))
-        seen_raise_number(trust->seen, key_of_edits(trust, job, trust->log.checkpoint),
+    if (gate_is_edit(job) && !gate_is_tainted(&trust->log, job)) { // that one has `signed_by`
+        const struct authority_log_entry *term = trust->log.checkpoint;
+        seen_raise_number(trust->seen, key_of_edits(trust, job, term, EDITS_NUMBER),
                           job->authority_number + 1);
+        seen_raise(trust->seen, key_of_edits(trust, job, term, EDITS_STAMP), stamp);
+    }
     attach_choices_note_export(trust->seen, job);
 }
 
@@ -97,9 +105,8 @@ static struct print_text waiver_word(const struct node_id *author)
     return print_format("exports:%.16s", node_id_equal(author, &UNKNOWN.key) ? "void" : id_of(author).text);
 }
 
-// Returns true if the user has discarded what this key had signed, or says so now.
-static bool is_discarded(const struct signer *signer, const struct definition *job,
-                         const struct node_id *author)
+// Returns true if the user has discarded this key's exports up to `stamp`, or says so now.
+static bool is_discarded(const struct signer *signer, const struct node_id *author, uint64_t stamp)
 {
     const struct trust *trust = signer->trust;
     struct node_id subject = *author;
@@ -116,7 +123,7 @@ static bool is_discarded(const struct signer *signer, const struct definition *j
             seen_raise(trust->seen, waiver, stamp_of_wall_ms(clock_wall_ms()));
         return true;
     }
-    return seen_get(trust->seen, key_of(trust, job, author)) < seen_get(trust->seen, waiver);
+    return stamp < seen_get(trust->seen, waiver);
 }
 
 // Leaves out the anchors, which each `apply` may choose anew.
@@ -156,18 +163,21 @@ struct gate_origin exported_find_origin(const struct signer *signer, const struc
     struct gate_origin found = *GATE_TYPED;
     for (size_t i = 0; void_count && i < trust->log.operator_count; i++) {
         const struct authority_log_operator *author = &trust->log.operators[i];
-        if (!seen_get(trust->seen, key_of(trust, job, &author->id)))
+        const uint64_t stamp = seen_get(trust->seen, key_of(trust, job, &author->id));
+        if (!stamp)
             continue;
         void_count--;
         struct gate_origin origin = gate_origin_of(trust, &author->id, &found.id, PERMISSION_GRANTED);
         origin.is_denied |= author->is_revoked;
         origin.is_restricted = !origin.is_denied && gate_is_adopted(signer, &origin) &&
                                share_key_is_restricted(&trust->log, &author->id);
-        if (gate_has_doubt(&origin) ? !is_discarded(signer, job, &author->id)
+        if (gate_has_doubt(&origin) ? !is_discarded(signer, &author->id, stamp)
                                     : !gate_has_doubt(&found) && gate_is_adopted(signer, &origin))
             found = origin;
     }
-    if ((void_count || has_tainted_export(trust, job)) && !is_discarded(signer, job, &UNKNOWN.key))
+    const uint64_t void_stamp = void_count ? seen_get(trust->seen, key_of(trust, job, &UNKNOWN.key))
+                                           : find_tainted_export(trust, job);
+    if (void_stamp && !is_discarded(signer, &UNKNOWN.key, void_stamp))
         found = UNKNOWN;
     if (gate_has_doubt(&found))
         print_notice("this file may be an export; once you have deleted or checked all exports of jobs by "

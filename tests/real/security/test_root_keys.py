@@ -141,6 +141,9 @@ class RootKeys(Desk):
         self.assertIn("--content", self.one.run("set", "backup", "--note", "later", status=fleet.FAILED).stderr)
         self.one.run("rm", "backup")
         self.assertIn("exports:void", self.one.run("apply", "-", stdin=exported, status=fleet.FAILED).stderr)
+        self.one.add("backup", "--", "true")
+        self.one.run("apply", "-", "--accept", "exports:void", stdin=self.one.run("export").stdout + "    note: first\n")
+        self.one.run("apply", "-", stdin=self.one.run("export").stdout.replace("first", "a clean export asks nothing"))
 
     def test_the_repair_of_such_a_service_does_not_fall_back_to_it(self):
         self.one.add("web", "--restart", "always", "--spread", "all", "--", "sleep", "600")

@@ -13,7 +13,7 @@
 #define MODULE task_changes
 
 enum { REVIEW_MS = 60 * 1000 }; // no event says that a request has expired or become void
-enum { MANY_RECORD_COUNT = 64, REST_MS = 100 };
+enum { MANY_RECORD_COUNT = 4 * SPREAD_COUNT_MAX, REST_MS = 100 }; // more than changes of each task would need
 
 struct change {
     const struct table_record *record;
