@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import hashlib
+import json
 import os
 import pathlib
 import pwd
@@ -466,8 +467,11 @@ class AmongNodes(FilesCase):
         one.stop()
         lose_content(two, "--slots", "1")
         two.run("emit", "x", status=None)
-        for job in "a", "cancelled":  # each job gets to the event in its own time
-            fleet.wait_until(lambda job=job: '"waits_for_files"' in two.run("--json", "queue", job, status=None).stdout, 60, f"{job} waits")
+
+        def waiting():
+            queues = json.loads(two.run("--json", "queue", status=None).stdout or "{}").get("items", [])
+            return {run["job"] for queue in queues for run in queue["runs"] if run["waits_for_code"] == "waits_for_files"}
+        fleet.wait_until(lambda: waiting() >= {"a", "cancelled"}, 60, "the runs wait")  # each job gets to the event in its own time
         self.assertIn("its files", two.run("why", "a", status=None).stdout)
         two.run("run", "plain", "--wait", status=None)
         fleet.wait_until(lambda: "wait_limit_files" in two.run("--json", "runs", "limited", status=None).stdout, 90, "the limit passes")
