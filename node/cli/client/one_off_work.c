@@ -55,7 +55,7 @@ static void merge_namesakes(struct one_off_work *work)
     work->count = count;
 }
 
-// Lists the transient jobs that are not cancelled by name, with one item for all chunks of a batch.
+// Lists the transient jobs that are not cancelled, sorted by name, with one item for all chunks of a batch.
 static void list_candidates(struct client *client, struct one_off_work *work)
 {
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .tasks = true});
