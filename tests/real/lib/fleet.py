@@ -267,7 +267,10 @@ class Node:
         self._wait_gone(family, 30)
 
     def kill_network_process(self):
-        processes.send(self.network_process(), signal.SIGKILL)
+        """Kills the network process, and waits until it is gone: until then it still accepts a command's connection."""
+        pid = self.network_process()
+        processes.send(pid, signal.SIGKILL)
+        wait_until(lambda: not processes.is_running(pid), 30, "the network process has ended")
 
     def _wait_gone(self, family, seconds):
         try:

@@ -325,9 +325,14 @@ class Senders(fleet_case.FleetCase):
 
         def answers():
             with contextlib.ExitStack() as stack:
-                links = [stack.enter_context(socket.create_connection((parts.hostname, parts.port), 60)) for _ in range(900)]
-                for link in links:
-                    link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 28002\r\n\r\n[".encode() + b" " * 28000)
+                process = self.node.network_process()
+                os.kill(process, signal.SIGSTOP)  # the time that this sender needs must not count
+                try:
+                    links = [stack.enter_context(socket.create_connection((parts.hostname, parts.port), 60)) for _ in range(900)]
+                    for link in links:
+                        link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 28002\r\n\r\n[".encode() + b" " * 28000)
+                finally:
+                    os.kill(process, signal.SIGCONT)
                 time.sleep(0.05)
                 try:
                     for link in links:
