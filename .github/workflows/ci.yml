@@ -53,7 +53,7 @@ jobs:
         run: .ci/run
       - name: Run the nightly part
         if: github.event_name == 'schedule'
-        run: tools/test --nightly --strict
+        run: tools/test --nightly --strict && tools/test --sanitize --no-release --strict -L real -L release
 
   unprivileged:
     name: Without root or network

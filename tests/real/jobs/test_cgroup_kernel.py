@@ -1,5 +1,4 @@
 # test_cgroup_kernel.py - boots Debian's kernel in QEMU, where the agent gets a cgroup v2 with all controllers, as under systemd.
-import os
 import pathlib
 import re
 import shutil
@@ -11,7 +10,6 @@ import fleet
 import fleet_case
 import needs
 
-BINARY = os.environ["KATYDID_RELEASE"] + "/katydid" if "KATYDID_RELEASE" in os.environ else fleet.BINARY
 KERNEL = pathlib.Path(fleet.ROOT, "build/unpacked/vmlinuz")  # from tools/install-packages
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -84,9 +82,9 @@ class CgroupKernel(unittest.TestCase):
     def test_limits_grace_and_a_killed_agent(self):
         top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "root")
         (top / "bin").mkdir(parents=True)
-        subprocess.run(["strip", "-o", top / "bin/katydid", BINARY], check=True)
+        subprocess.run(["strip", "-o", top / "bin/katydid", fleet.BINARY], check=True)
         busybox = shutil.copy(shutil.which("busybox"), top / "bin")
-        libraries = subprocess.run(["ldd", BINARY, busybox], capture_output=True, text=True, check=False).stdout
+        libraries = subprocess.run(["ldd", fleet.BINARY, busybox], capture_output=True, text=True, check=False).stdout
         subprocess.run(["cp", "-L", "--parents", *set(re.findall(r"(/\S+) \(0x", libraries)), top], check=True)
         for name, text in ("init", INIT), ("server", SERVER), ("steps", STEPS):
             (top / name).write_text(text)
