@@ -224,6 +224,8 @@
         "worker {node} sent what a worker may not send ({kind}), and it was refused; if the device may be " \
         "compromised, run `katydid expel {node}`") \
     ROW(SHARE_USED_UP, OTHER, "{kind} {owner} has used up its share of {table}|; {remedy}") \
+    ROW(LOG_EXPIRED_UNRECORDED, OTHER, \
+        "events that expired beyond the key's share: {count:number}; those that started no run get no `missed` row") \
     ROW(LOG_BACKLOG_FULL, OTHER, "runs of this key's jobs are being dropped, and may get no record") \
     ROW(FINDING_OLD_PEER, OTHER, "peer {node} has version 1.0, so it cannot give work to newer workers or hide other jobs from them; upgrade it") \
     ROW(FINDING_FLOOD, OTHER, \

@@ -44,6 +44,7 @@ void inquiries_deinit(struct inquiries *inquiries)
     for (size_t kind = 0; kind < INQUIRY_KIND_COUNT; kind++)
         free(inquiries->queues[kind].lanes);
     share_deinit(&inquiries->steps);
+    free(inquiries->skips);
 }
 
 struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledger_root *root)
@@ -152,8 +153,9 @@ bool inquiry_admit_expiry(struct self *self, struct share_accounts *examined, co
 {
     const struct share_amount limit = {.count = STEPS_PER_TRIGGER * trigger_limit(self, key)};
     if (share_reaches(share_used(examined, key), limit) || inquiry_share_is_used_up(self, key)) {
-        self->inquiries.survey.skipped_key = *key;
-        self->inquiries.survey.skipped_ms = self->now_ms;
+        struct inquiries *all = &self->inquiries;
+        struct inquiry_skip *skip = SORTED_GET_NODE(all->skips, all->skip_count, all->skip_capacity, key);
+        skip->at_ms = self->now_ms;
         return false;
     }
     if (limit.count)
@@ -163,9 +165,9 @@ bool inquiry_admit_expiry(struct self *self, struct share_accounts *examined, co
 
 bool inquiry_has_skipped(const struct self *self, const struct node_id *key)
 {
-    const struct inquiry_survey *survey = &self->inquiries.survey;
-    return inquiry_share_is_used_up(self, key) ||
-           (node_id_equal(&survey->skipped_key, key) && self->now_ms < survey->skipped_ms + HOUR_MS);
+    const struct inquiry_skip *skip =
+        sorted_lookup(SORTED(self->inquiries.skips, self->inquiries.skip_count, sorted_by_node), key);
+    return inquiry_share_is_used_up(self, key) || (skip && self->now_ms < skip->at_ms + HOUR_MS);
 }
 
 void inquiry_enqueue(struct self *self, struct inquiry *inquiry, const struct node_id *key)

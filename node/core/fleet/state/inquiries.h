@@ -77,19 +77,24 @@ struct inquiry_survey {                 // what reconcile/reconciler.h has last 
     uint64_t scan_ms;                   // monotonic time of the next look at all nodes
     uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
     size_t departed_count;
-    int64_t expired_ms;         // the transient jobs that expired up to this wall time have been checked
-    size_t checking_count;      // of those, the jobs whose history is still being read
-    struct node_id skipped_key; // the last for which inquiry_admit_expiry() has failed
-    uint64_t skipped_ms;        // monotonic
+    int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked
+    size_t checking_count; // of those, the jobs whose history is still being read
 };
 
 #define INQUIRY_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed.stamp`
+
+struct inquiry_skip {
+    struct node_id key; // must be the first member
+    uint64_t at_ms;     // monotonic time at which inquiry_admit_expiry() last failed for it
+};
 
 struct inquiries {
     struct tree all; // owns them; ordered by kind and subject
     struct inquiry_queue queues[INQUIRY_KIND_COUNT];
     struct share_accounts steps; // of each key, the INQUIRY_STEP and those about expired events
-    struct timeout timer;        // for the next queries
+    struct inquiry_skip *skips;  // owned; sorted
+    size_t skip_count, skip_capacity;
+    struct timeout timer; // for the next queries
     timer_callback *on_due;
     void *context;
     // Events and run requests that expired up to this wall time have their inquiries. Later ones must not be

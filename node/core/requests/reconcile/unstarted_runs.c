@@ -20,6 +20,7 @@
 #include "node/core/jobs/causes/run_cause.h"
 #include "node/core/jobs/causes/trigger_sources.h"
 #include "node/core/jobs/job/blackout_state.h"
+#include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/job/run_record.h"
 #include "node/core/jobs/job/run_version.h"
@@ -31,8 +32,11 @@
 #include "node/core/scheduling/triggers/event_trigger.h"
 #include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
+
+#include <stdlib.h>
 
 enum {
     LATE_MS =
@@ -40,10 +44,17 @@ enum {
     TURN_MS = 10,   // per peer and query; all returning peers together send 100 queries a second
 };
 
+struct unrecorded {
+    uint64_t job_index; // must be the first member
+    uint64_t event_count;
+};
+
 struct pass {
     struct ingest *ingest;
     uint64_t turn_ms;               // delay of the next query that this node cannot answer itself
     struct share_accounts examined; // see inquiry_admit_expiry()
+    struct unrecorded *unrecorded;  // owned; sorted. The jobs with events that it has refused.
+    size_t unrecorded_count, unrecorded_capacity;
 };
 
 struct expired {
@@ -210,6 +221,16 @@ static void examine_own(struct pass *pass, const struct job *job, struct expired
         inquire(pass, job, &cause);
 }
 
+static void count_unrecorded(struct pass *pass, const struct job *job)
+{
+    const struct unrecorded added = {.job_index = job->index};
+    size_t at;
+    if (!sorted_find(SORTED(pass->unrecorded, pass->unrecorded_count, sorted_by_uint64), &added.job_index,
+                     &at))
+        *SORTED_INSERT(pass->unrecorded, pass->unrecorded_count, pass->unrecorded_capacity, at) = added;
+    pass->unrecorded[at].event_count++;
+}
+
 static void examine_event(struct pass *pass, const struct job *job, const struct event_set_item *event)
 {
     const struct ingest *ingest = pass->ingest;
@@ -224,8 +245,10 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
         cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
         if (!is_due(ingest, job, cause.key.trigger, event))
             continue;
-        if (!inquiry_admit_expiry(ingest->self, &pass->examined, &job->spec.signer))
+        if (!inquiry_admit_expiry(ingest->self, &pass->examined, &job->spec.signer)) {
+            count_unrecorded(pass, job);
             return;
+        }
         const struct ledger_occurrence run = jobs_occurrence(job, &cause.key);
         run_record_on_expiry(ingest->self, job, &run, is_late ? EVIDENCE_SYNC_MS : 0);
         inquiry_charge(ingest->self, inquiry_find(ingest->self, INQUIRY_EXPIRED_RUN, &run),
@@ -253,5 +276,9 @@ void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t unti
             NAME_INDEX_FOR_EACH (k, event_trigger_listeners(ingest->schedule), event->name)
                 examine_event(&pass, ingest->jobs->by_index[k], event);
     }
+    for (size_t i = 0; i < pass.unrecorded_count; i++)
+        event_log_add(ingest->self, ingest->jobs->by_index[pass.unrecorded[i].job_index], NULL,
+                      REASON_LOG_EXPIRED_UNRECORDED, pass.unrecorded[i].event_count);
+    free(pass.unrecorded);
     share_deinit(&pass.examined);
 }
