@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #include "node/core/fleet/state/quarantine.h"
+#include "node/os/clock.h"
 #include "node/os/file.h"
+#include "proto/base/text.h"
 
 enum {
     ENTRY_COUNT_MAX = 1024,      // older crashes are forgotten
@@ -23,41 +25,43 @@ static const int FAULTS[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
 
 struct entry {
     struct quarantine_mark mark;
-    uint64_t checksum;
+    uint64_t authority_number;
+    int64_t wall_ms;
+    uint64_t checksum; // of all that precedes it
 };
 
 static struct {
-    const struct quarantine_mark *volatile mark; // NULL while the log is closed
+    const struct quarantine *volatile quarantine; // NULL while the log is closed
     int file;
     off_t offset; // of this process's entry
     struct hash key;
     pthread_t thread;
     timer_t timer;
-    uint32_t tick_serial; // the mark's serial number at the last tick
+    uint32_t tick_serial;               // the mark's serial number at the last tick
+    volatile sig_atomic_t has_progress; // a step has ended since the last tick
     volatile sig_atomic_t is_written;
     struct sigaction previous[COUNT_OF(FAULTS)];
 } state = {.file = -1};
 
-static uint64_t checksum_of(const struct quarantine_mark *mark)
+static uint64_t checksum_of(const struct entry *entry)
 {
-    return short_hash(state.key.b, bytes_of(mark, sizeof *mark));
+    return short_hash(state.key.b, bytes_of(entry, offsetof(struct entry, checksum)));
 }
 
-// Writes the current mark, or an empty entry. It is not synced, because the page cache outlives the process.
-static void write_entry(bool blames_mark)
+// Writes the current mark. It is not synced, because the page cache outlives the process.
+static void write_entry(bool blames_record)
 {
-    struct entry entry = {0};
-    blames_mark = blames_mark && !hash_is_zero(&state.mark->record);
-    if (blames_mark)
-        entry = (struct entry){*state.mark, checksum_of(state.mark)};
-    if (blames_mark || state.is_written)
-        (void)!pwrite(state.file, &entry, sizeof entry, state.offset);
-    state.is_written = blames_mark;
+    struct entry entry = {state.quarantine->current, state.quarantine->authority_number, clock_wall_ms(), 0};
+    if (!blames_record)
+        entry.mark.record = (struct hash){0};
+    entry.checksum = checksum_of(&entry);
+    (void)!pwrite(state.file, &entry, sizeof entry, state.offset);
+    state.is_written = true;
 }
 
 static bool is_watched_thread(void)
 {
-    return state.mark && pthread_equal(pthread_self(), state.thread);
+    return state.quarantine && pthread_equal(pthread_self(), state.thread);
 }
 
 static void on_tick(int number)
@@ -65,8 +69,10 @@ static void on_tick(int number)
     const int error = errno;
     (void)number;
     if (is_watched_thread()) {
-        write_entry(state.mark->serial == state.tick_serial);
-        state.tick_serial = state.mark->serial;
+        if (!state.has_progress)
+            write_entry(state.quarantine->current.serial == state.tick_serial);
+        state.tick_serial = state.quarantine->current.serial;
+        state.has_progress = false;
     }
     errno = error;
 }
@@ -78,7 +84,7 @@ static void on_fault(int number, siginfo_t *info, void *context)
     (void)context;
     if (is_watched_thread() && !lacks_memory && (!is_sent || info->si_pid == getpid()))
         write_entry(true);
-    state.mark = NULL;
+    state.quarantine = NULL;
     for (size_t i = 0; i < COUNT_OF(FAULTS); i++)
         sigaction(FAULTS[i], &state.previous[i], NULL);
     if (is_sent) // a real fault repeats by itself
@@ -90,13 +96,17 @@ static int load(struct quarantine *quarantine)
 {
     struct entry entry;
     const off_t step = sizeof entry, size = lseek(state.file, 0, SEEK_END);
+    const int64_t now_ms = clock_wall_ms();
     int result = 0;
     state.offset = 0;
     for (off_t at = MAX_OF(size / step - ENTRY_COUNT_MAX, 0) * step; at < size; at += step) {
-        if (pread(state.file, &entry, sizeof entry, at) != step || entry.checksum != checksum_of(&entry.mark))
+        if (pread(state.file, &entry, sizeof entry, at) != step || entry.checksum != checksum_of(&entry))
             continue;
         entry.mark.job[sizeof entry.mark.job - 1] = 0;
-        quarantine_add_crash(quarantine, &entry.mark);
+        const uint64_t age_ms =
+            now_ms >= entry.wall_ms ? (uint64_t)now_ms - (uint64_t)entry.wall_ms : UINT64_MAX;
+        quarantine_add_crash(quarantine,
+                             &(struct quarantine_crash){entry.mark, entry.authority_number, age_ms});
         if (at != state.offset && !result)
             result = file_write_at(state.file, &entry, sizeof entry, (uint64_t)state.offset);
         state.offset += step;
@@ -120,13 +130,14 @@ static void install_handlers(void)
 }
 
 #ifdef KATYDID_TESTING
-// Fails as the file DIR/net/crash-point says: "PLACE JOB fault|abort|spin|stop", where JOB may be `*`.
+// Fails as the file DIR/net/crash-point says: "PLACE JOB fault|abort|spin|stop", where JOB is `*` or begins a
+// job's name.
 static void fail_on_request(const char *place, const struct quarantine_mark *mark)
 {
     char text[256], wanted[16], job[128], how[16];
     if (!file_read_text(AT_FDCWD, "crash-point", 0, text, sizeof text) ||
         sscanf(text, "%15s %127s %15s", wanted, job, how) != 3 || strcmp(wanted, place) != 0 ||
-        (strcmp(job, "*") != 0 && strcmp(job, mark->job) != 0))
+        (strcmp(job, "*") != 0 && !text_starts_with(mark->job, job)))
         return;
     if (strcmp(how, "fault") == 0)
         __builtin_trap();
@@ -153,7 +164,8 @@ int crash_log_open(int directory, struct quarantine *quarantine)
     if (timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &state.timer) < 0)
         return -errno;
     state.thread = pthread_self();
-    state.mark = &quarantine->current;
+    state.quarantine = quarantine;
+    state.has_progress = true;
     install_handlers();
     const struct timespec tick = {.tv_nsec = TICK_NS};
     return timer_settime(state.timer, 0, &(struct itimerspec){tick, tick}, NULL) < 0 ? -errno : result;
@@ -161,14 +173,17 @@ int crash_log_open(int directory, struct quarantine *quarantine)
 
 void crash_log_on_progress(void)
 {
-    if (state.mark)
-        write_entry(false);
+    state.has_progress = true;
+    if (state.quarantine && state.is_written)
+        (void)!pwrite(state.file, &(struct entry){0}, sizeof(struct entry), state.offset);
+    state.is_written = false;
 }
 
 void crash_log_close(void)
 {
-    if (state.mark)
+    if (state.quarantine)
         timer_delete(state.timer);
-    state.mark = NULL;
+    crash_log_on_progress();
+    state.quarantine = NULL;
     file_close_fd(&state.file);
 }

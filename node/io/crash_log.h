@@ -2,7 +2,8 @@
 //
 // A signal handler writes the core's mark to DIR/net/crashes if the event loop faults or aborts. The runner's
 // watchdog sends SIGKILL, which has no handler, so the mark is also written once the loop has spent 0.1 to
-// 0.2 s of CPU time on one record, and erased when that work ends. Nothing is written otherwise: a signal
+// 0.2 s of CPU time on one step, and erased when that step ends. It then blames the record only if that was
+// marked all the time, and otherwise just its signer. Nothing is written otherwise: a signal
 // from outside, a stopped process, a lack of memory or a power cut blames no record.
 //
 // The file is an array of entries. It ends with an empty one, so that a full disk has room for the next

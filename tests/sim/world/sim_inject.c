@@ -113,7 +113,7 @@ void sim_inject_crashes(struct sim_node *node, const char *name, size_t count)
     while (!node->core)
         sim_run(node->sim, 1);
     for (size_t i = 0; i < count; i++)
-        quarantine_add_crash(&node->core->self.quarantine, &mark);
+        quarantine_add_crash(&node->core->self.quarantine, &(struct quarantine_crash){.mark = mark});
 }
 
 void sim_inject_promise(struct sim_node *node, const char *name, uint64_t number)

@@ -1,12 +1,25 @@
 #include "node/core/fleet/state/quarantine.h"
 
+#include "crdt/authority_log.h"
+#include "crdt/fair_share.h"
 #include "crdt/job_table.h"
+#include "proto/base/time_units.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum { CRASH_COUNT_MIN = 2, NOT_LOADED_WEIGHT = 4 };
+
+// The counts leave the quarantine of a single record its turn. One key's window outlasts its quarantine, so
+// that a relapse costs one crash.
+static const struct threshold {
+    size_t crash_count;
+    uint64_t window_ms;
+} ONE_KEY = {CRASH_COUNT_MIN + 1, 2 * QUARANTINE_KEY_MS}, ALL_KEYS = {NOT_LOADED_WEIGHT + 1, 10 * MINUTE_MS};
+static_assert(NOT_LOADED_WEIGHT + 1 <= QUARANTINE_KEY_CRASH_COUNT_MAX);
+
+static const struct node_id NO_KEY = {};
 
 #ifdef KATYDID_TESTING
 void (*quarantine_test_hook)(const char *place, const struct quarantine_mark *mark);
@@ -17,7 +30,24 @@ struct quarantine_item *quarantine_find(const struct quarantine *quarantine, con
     return FIND_BY(quarantine->items, quarantine->count, mark.record, record);
 }
 
-void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine_mark *mark)
+static struct quarantine_key *find_key(const struct quarantine *quarantine, const struct node_id *id)
+{
+    return FIND_BY(quarantine->keys, quarantine->key_count, id, id);
+}
+
+static void blame_key(struct quarantine *quarantine, const struct node_id *id, uint64_t age_ms)
+{
+    struct quarantine_key *key = find_key(quarantine, id);
+    if (!key) {
+        key = APPEND(quarantine->keys, quarantine->key_count, quarantine->key_capacity);
+        *key = (struct quarantine_key){.id = *id};
+    }
+    memmove(&key->ages_ms[1], key->ages_ms, sizeof key->ages_ms - sizeof *key->ages_ms);
+    key->ages_ms[0] = age_ms;
+    key->crash_count++;
+}
+
+static void blame_record(struct quarantine *quarantine, const struct quarantine_mark *mark)
 {
     struct quarantine_item *item = quarantine_find(quarantine, &mark->record);
     if (!item) {
@@ -29,23 +59,53 @@ void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine
     item->weight += mark->phase == QUARANTINE_IN_INGEST ? 2 : 1;
 }
 
+void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine_crash *crash)
+{
+    if (!hash_is_zero(&crash->mark.record))
+        blame_record(quarantine, &crash->mark);
+    if (crash->age_ms > ONE_KEY.window_ms + QUARANTINE_KEY_MS)
+        return;
+    if (crash->authority_number != quarantine->crashed_number)
+        quarantine->key_count = 0;
+    quarantine->crashed_number = crash->authority_number;
+    blame_key(quarantine, &NO_KEY, crash->age_ms);
+    if (!node_id_is_zero(&crash->mark.signer))
+        blame_key(quarantine, &crash->mark.signer, crash->age_ms);
+}
+
 void quarantine_deinit(struct quarantine *quarantine)
 {
+    free(quarantine->keys);
     free(quarantine->items);
     *quarantine = (struct quarantine){0};
 }
 
-struct quarantine_scope quarantine_enter(struct quarantine *quarantine, enum quarantine_phase phase,
-                                         const struct hash *record, uint64_t stamp, const char *job)
+static struct quarantine_scope enter(struct quarantine *quarantine, struct quarantine_mark *mark)
 {
-    struct quarantine_mark *current = &quarantine->current;
-    const struct quarantine_scope scope = {quarantine, *current};
-    const uint32_t serial =
-        hash_equal(record, &current->record) ? current->serial : ++quarantine->last_serial;
-    *current = (struct quarantine_mark){.record = *record, .stamp = stamp, .phase = phase, .serial = serial};
-    memcpy(current->job, job, MIN_OF(strlen(job), sizeof current->job - 1));
+    const struct quarantine_scope scope = {quarantine, quarantine->current};
+    mark->serial =
+        hash_equal(&mark->record, &scope.outer.record) ? scope.outer.serial : ++quarantine->last_serial;
+    quarantine->current = *mark;
     atomic_signal_fence(memory_order_seq_cst); // a signal handler reads the mark
     return scope;
+}
+
+struct quarantine_scope quarantine_enter_job(struct quarantine *quarantine,
+                                             const struct table_record *definition, const char *job)
+{
+    struct quarantine_mark mark = {.record = definition->id.hash,
+                                   .signer = table_record_signer(definition),
+                                   .stamp = definition->stamp,
+                                   .phase = QUARANTINE_IN_JOB};
+    memcpy(mark.job, job, MIN_OF(strlen(job), sizeof mark.job - 1));
+    return enter(quarantine, &mark);
+}
+
+struct quarantine_scope quarantine_enter_ingest(struct quarantine *quarantine, const struct hash *record,
+                                                const struct node_id *signer)
+{
+    return enter(quarantine, &(struct quarantine_mark){
+                                 .record = *record, .signer = *signer, .phase = QUARANTINE_IN_INGEST});
 }
 
 void quarantine_leave(struct quarantine_scope *scope)
@@ -82,4 +142,44 @@ bool quarantine_holds_job(const struct quarantine *quarantine, const struct tabl
             quarantine_is_missing(&quarantine->items[i], table))
             return true;
     return quarantine_level_of(quarantine_find(quarantine, active)) != QUARANTINE_NONE;
+}
+
+bool quarantine_applies_to(const struct authority_log *log, const struct node_id *key)
+{
+    return authority_log_find_operator(log, key) && share_key_is_restricted(log, key);
+}
+
+static bool has_restricted_key(const struct authority_log *log)
+{
+    for (size_t i = 0; i < log->operator_count; i++)
+        if (quarantine_applies_to(log, &log->operators[i].id))
+            return true;
+    return false;
+}
+
+static uint64_t term_ms(const struct quarantine *quarantine, const struct quarantine_key *key)
+{
+    if (!key || quarantine->crashed_number != quarantine->authority_number)
+        return 0;
+    const struct threshold *threshold = node_id_is_zero(&key->id) ? &ALL_KEYS : &ONE_KEY;
+    if (key->crash_count < threshold->crash_count ||
+        key->ages_ms[threshold->crash_count - 1] > key->ages_ms[0] + threshold->window_ms)
+        return 0;
+    return QUARANTINE_KEY_MS - MIN_OF(key->ages_ms[0], (uint64_t)QUARANTINE_KEY_MS);
+}
+
+uint64_t quarantine_term_ms(const struct quarantine *quarantine, const struct authority_log *log,
+                            const struct quarantine_key *key)
+{
+    const bool applies =
+        node_id_is_zero(&key->id) ? has_restricted_key(log) : quarantine_applies_to(log, &key->id);
+    return applies ? term_ms(quarantine, key) : 0;
+}
+
+bool quarantine_holds_key(const struct quarantine *quarantine, const struct authority_log *log,
+                          const struct node_id *key)
+{
+    return (term_ms(quarantine, find_key(quarantine, &NO_KEY)) ||
+            term_ms(quarantine, find_key(quarantine, key))) &&
+           quarantine_applies_to(log, key);
 }

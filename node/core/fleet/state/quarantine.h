@@ -10,23 +10,47 @@
 //
 // Only definitions, run requests and events are marked, so no revocation, pause or deletion is ever undone.
 // An edit lifts the quarantine, because the new version is another record.
+//
+// A hostile key has more records than a node has restarts to spare, and can spread its work so that no record
+// stands out. So crashes are also counted for the signer of the marked record, and for all keys together.
+// After 3 for a restricted key, or 5 in quick succession whatever the mark, that key or every restricted key
+// is quarantined for an hour: its jobs are not scheduled, and its events and run requests are not loaded. Its
+// definitions are, because they keep attachments pinned and older versions inactive. Any change of keys ends
+// this, and begins a new count. requests/ingest/key_quarantine.h announces and lifts it.
 #ifndef NODE_CORE_FLEET_STATE_QUARANTINE_H
 #define NODE_CORE_FLEET_STATE_QUARANTINE_H
 
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 
+struct authority_log;
 struct table;
+struct table_record;
+
+enum { QUARANTINE_KEY_MS = 60 * 60 * 1000, QUARANTINE_KEY_CRASH_COUNT_MAX = 5 };
 
 enum quarantine_phase { QUARANTINE_IN_JOB, QUARANTINE_IN_INGEST };
 enum quarantine_level { QUARANTINE_NONE, QUARANTINE_NOT_SCHEDULED, QUARANTINE_NOT_LOADED };
 
 struct quarantine_mark {
     struct hash record;      // zero if no record is being worked on
+    struct node_id signer;   // of the record that is being worked on, or zero
     uint64_t stamp;          // of the record, or 0 if it has not been decoded
     char job[NAME_JOB_SIZE]; // the job that the record defines, or "" if it is no definition or not decoded
     uint32_t phase;          // enum quarantine_phase
     uint32_t serial;         // differs each time that work on a record begins
+};
+
+struct quarantine_crash {
+    struct quarantine_mark mark; // `record` is zero if the work kept changing between records
+    uint64_t authority_number;   // that of struct quarantine at the time
+    uint64_t age_ms;             // at the start of this process, or UINT64_MAX if unknown
+};
+
+struct quarantine_key {
+    struct node_id id;                                // zero for the count of all crashes
+    uint64_t ages_ms[QUARANTINE_KEY_CRASH_COUNT_MAX]; // of the latest crashes, newest first
+    size_t crash_count;
 };
 
 struct quarantine_item {
@@ -41,6 +65,10 @@ struct quarantine { // a zeroed struct is empty
     uint32_t last_serial;
     struct quarantine_item *items; // owned; in the order of their first crashes
     size_t count, capacity;
+    uint64_t authority_number;   // of the last entry of the authority log that has changed a key
+    uint64_t crashed_number;     // the same at the crashes that `keys` counts
+    struct quarantine_key *keys; // owned
+    size_t key_count, key_capacity;
 };
 
 struct quarantine_scope {
@@ -48,13 +76,15 @@ struct quarantine_scope {
     struct quarantine_mark outer;
 };
 
-// Counts a crash of an earlier process. Call before the first record is loaded.
-void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine_mark *mark);
+// Counts a crash of an earlier process. Call in the order of the crashes, before the first record is loaded.
+void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine_crash *crash);
 void quarantine_deinit(struct quarantine *quarantine);
 
-// Marks the record until quarantine_leave(). Scopes may be nested, and the innermost counts.
-struct quarantine_scope quarantine_enter(struct quarantine *quarantine, enum quarantine_phase phase,
-                                         const struct hash *record, uint64_t stamp, const char *job);
+// These mark the record until quarantine_leave(). Scopes may be nested, and the innermost counts.
+struct quarantine_scope quarantine_enter_job(struct quarantine *quarantine,
+                                             const struct table_record *definition, const char *job);
+struct quarantine_scope quarantine_enter_ingest(struct quarantine *quarantine, const struct hash *record,
+                                                const struct node_id *signer);
 void quarantine_leave(struct quarantine_scope *scope);
 
 // Returns the record's crashes, or NULL if it has caused none.
@@ -66,6 +96,15 @@ bool quarantine_is_missing(const struct quarantine_item *item, const struct tabl
 // because a later one is not loaded.
 bool quarantine_holds_job(const struct quarantine *quarantine, const struct table *table, const char *job,
                           const struct hash *active);
+
+// Returns true if `key` is an operator key that a quarantine can affect: a restricted or revoked one.
+bool quarantine_applies_to(const struct authority_log *log, const struct node_id *key);
+// Returns for how many ms from the start of this process the crashes in `key` quarantine some key, or 0.
+uint64_t quarantine_term_ms(const struct quarantine *quarantine, const struct authority_log *log,
+                            const struct quarantine_key *key);
+// Returns true if the key is quarantined, alone or together with all restricted keys.
+bool quarantine_holds_key(const struct quarantine *quarantine, const struct authority_log *log,
+                          const struct node_id *key);
 
 #ifdef KATYDID_TESTING
 // If set, it is called with the name of a place in the core and the current mark, so that a test can crash

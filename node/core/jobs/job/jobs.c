@@ -263,8 +263,7 @@ struct quarantine_scope jobs_enter(const struct jobs *jobs, const struct job *jo
     const struct table_record *active = job && job->row ? job->row->active : NULL;
     if (!active)
         return (struct quarantine_scope){0};
-    return quarantine_enter(&jobs->self->quarantine, QUARANTINE_IN_JOB, &active->id.hash, active->stamp,
-                            job->name);
+    return quarantine_enter_job(&jobs->self->quarantine, active, job->name);
 }
 
 bool jobs_admit_requested(const struct jobs *jobs, const struct job *job, const struct node_id *key,

@@ -467,11 +467,19 @@ const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
 // Returns a feature that the job needs and the node has not announced, or NULL if there is none.
 const char *jobs_find_missing_feature(const struct fleet *fleet, const struct definition *definition,
                                       const struct node_id *node);
-// Returns true if a node that announces `features`, which may be NULL, has quarantined the job.
-bool jobs_is_quarantined_by(const struct job *job, const struct features *features);
-// Adds the definition to what this node announces as quarantined, if there is room. It is sent like a
-// feature, which nodes of any version pass on.
-void jobs_announce_quarantine(struct jobs *jobs, const struct hash *definition);
+// Returns true if a node that announces `features`, which may be NULL, has quarantined the job or its key.
+bool jobs_is_quarantined_by(const struct fleet *fleet, const struct job *job,
+                            const struct features *features);
+// Likewise, but returns the reason, or an empty one.
+struct reason jobs_explain_quarantine(const struct jobs *jobs, const struct job *job,
+                                      const struct node_id *node);
+// Returns the finding that `node` has quarantined `key`, or all restricted keys if that is zero.
+struct reason jobs_explain_key_quarantine(const struct jobs *jobs, const struct node_id *node,
+                                          const struct node_id *key);
+// Adds to what this node announces as quarantined, if there is room. `id` begins the id of a definition or
+// key, and is zero for all restricted keys. It is sent like a feature, which nodes of any version pass on.
+void jobs_announce_quarantine(struct jobs *jobs, const uint8_t id[static 4]);
+bool jobs_announces_quarantine(const struct features *features, const uint8_t id[static 4]); // accepts NULL
 // Returns why the node cannot read one of the job's secrets, or an empty reason if it can read all.
 struct reason jobs_explain_secrets(const struct jobs *jobs, const struct definition *definition,
                                    const struct directory_node *node);

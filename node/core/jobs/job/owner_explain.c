@@ -113,8 +113,9 @@ static struct reason explain_node(const struct explainer *state, const struct di
         return reason_make(REASON_NODE_DISK_FULL, node->name);
     if (!fleet_is_counted(jobs->fleet, &node->id))
         return reason_make(REASON_NODE_NOT_SEEN, node->name);
-    if (jobs_is_quarantined_by(state->job, fleet_features(jobs->fleet, &node->id)))
-        return reason_make(REASON_JOB_QUARANTINED, node->name, state->job->name);
+    const struct reason quarantine = jobs_explain_quarantine(jobs, state->job, &node->id);
+    if (quarantine.packed[0])
+        return quarantine;
     if (!owner_knows_zone(jobs, state->job, &node->id))
         return reason_make(REASON_NODE_LACKS_ZONE, node->name);
     if (fleet_may_own(jobs->fleet, &node->id))

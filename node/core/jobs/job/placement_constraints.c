@@ -28,19 +28,54 @@ const char *jobs_find_missing_feature(const struct fleet *fleet, const struct de
     return features ? features_find_missing(features, definition) : NULL;
 }
 
-static uint32_t quarantine_tag(const struct hash *definition)
+static uint32_t quarantine_tag(const uint8_t id[static 4])
 {
-    return reader_u32(&(struct reader){.rest = bytes_of(definition->b, sizeof definition->b)}) | 1;
+    return (uint32_t)bytes_load(id, 4) | 1;
 }
 
-bool jobs_is_quarantined_by(const struct job *job, const struct features *features)
+bool jobs_announces_quarantine(const struct features *features, const uint8_t id[static 4])
 {
-    return features && features_has_tag(features, quarantine_tag(&job->spec.definition_id));
+    return features && features_has_tag(features, quarantine_tag(id));
 }
 
-void jobs_announce_quarantine(struct jobs *jobs, const struct hash *definition)
+static bool announces_key(const struct authority_log *log, const struct features *features,
+                          const struct node_id *key)
 {
-    if (!features_set_tag(&jobs->self->features, quarantine_tag(definition), true))
+    return (jobs_announces_quarantine(features, key->b) ||
+            jobs_announces_quarantine(features, (struct node_id){0}.b)) &&
+           quarantine_applies_to(log, key);
+}
+
+bool jobs_is_quarantined_by(const struct fleet *fleet, const struct job *job, const struct features *features)
+{
+    return jobs_announces_quarantine(features, job->spec.definition_id.b) ||
+           announces_key(&fleet->self->authority, features, &job->spec.signer);
+}
+
+struct reason jobs_explain_quarantine(const struct jobs *jobs, const struct job *job,
+                                      const struct node_id *node)
+{
+    const struct features *features = fleet_features(jobs->fleet, node);
+    const char *name = fleet_node_name(jobs->fleet, node);
+    if (jobs_announces_quarantine(features, job->spec.definition_id.b))
+        return reason_make(REASON_JOB_QUARANTINED, name, job->name);
+    return announces_key(&jobs->self->authority, features, &job->spec.signer)
+               ? reason_make(REASON_SIGNER_QUARANTINED, name)
+               : (struct reason){0};
+}
+
+struct reason jobs_explain_key_quarantine(const struct jobs *jobs, const struct node_id *node,
+                                          const struct node_id *key)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(&jobs->self->authority, key);
+    const char *name = fleet_node_name(jobs->fleet, node);
+    return operator_ ? reason_make(REASON_KEY_QUARANTINED, operator_->name, name)
+                     : reason_make(REASON_KEYS_QUARANTINED, name);
+}
+
+void jobs_announce_quarantine(struct jobs *jobs, const uint8_t id[static 4])
+{
+    if (!features_set_tag(&jobs->self->features, quarantine_tag(id), true))
         return;
     if (!jobs->self->is_ready) // the node announces itself when it gets ready
         return;

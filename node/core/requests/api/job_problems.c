@@ -147,7 +147,7 @@ static void find_missing_secrets(const struct api *api, struct problem_list *fou
     }
 }
 
-// Returns true if one of the tags may stand for a quarantined job.
+// Returns true if one of the tags may stand for a quarantined job or key.
 static bool may_have_quarantined(const struct features *features)
 {
     const struct features plain = features_of_build();
@@ -155,6 +155,19 @@ static bool may_have_quarantined(const struct features *features)
         if (features->tags[i] & 1 && !features_has_tag(&plain, features->tags[i]))
             return true;
     return false;
+}
+
+static void find_quarantined_keys(const struct api *api, const struct node_id *node,
+                                  struct problem_list *found)
+{
+    const struct authority_log *log = &api->self->authority;
+    const struct features *features = fleet_features(api->fleet, node);
+    for (size_t i = 0; i <= log->operator_count; i++) {
+        const struct node_id key = i ? log->operators[i - 1].id : (struct node_id){0};
+        if (jobs_announces_quarantine(features, key.b) && (!i || quarantine_applies_to(log, &key)))
+            problem_add(found, problem_about_node(api, node),
+                        jobs_explain_key_quarantine(api->jobs, node, &key));
+    }
 }
 
 void job_problems_find_quarantined(const struct api *api, struct problem_list *found)
@@ -169,10 +182,12 @@ void job_problems_find_quarantined(const struct api *api, struct problem_list *f
     }
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         const struct features *features = node->is_revoked ? NULL : fleet_features(api->fleet, &node->id);
-        const size_t count = may_have_quarantined(features) ? api->jobs->count : 0;
-        for (size_t i = 0; i < count; i++) {
+        if (!may_have_quarantined(features))
+            continue;
+        find_quarantined_keys(api, &node->id, found);
+        for (size_t i = 0; i < api->jobs->count; i++) {
             const struct job *job = api->jobs->items[i];
-            if (job->row && jobs_is_quarantined_by(job, features))
+            if (job->row && jobs_announces_quarantine(features, job->spec.definition_id.b))
                 problem_add(found, about_job(job),
                             reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
                                         reason_make(REASON_JOB_QUARANTINED, node->name, job->name).packed));

@@ -7,7 +7,7 @@
 // Lists the unhealthy jobs, and those that lack a feature or secret. Reports from other nodes count only if
 // they answer `query` or a later one.
 void job_problems_find(const struct api *api, uint64_t query, struct problem_list *found);
-// Lists the records that this node does not load, and the jobs that any node has quarantined.
+// Lists the records that this node does not load, and the jobs and keys that any node has quarantined.
 void job_problems_find_quarantined(const struct api *api, struct problem_list *found);
 
 #endif

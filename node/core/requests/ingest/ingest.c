@@ -25,6 +25,7 @@
 #include "node/core/jobs/run/ledger_flush.h"
 #include "node/core/requests/ingest/audit_gate.h"
 #include "node/core/requests/ingest/job_compile.h"
+#include "node/core/requests/ingest/key_quarantine.h"
 #include "node/core/requests/ingest/withdrawals.h"
 #include "node/core/scheduling/ownership/takeover.h"
 #include "node/core/scheduling/scheduler/schedule.h"
@@ -174,6 +175,7 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
     result->changes_permissions = !authority_log_gained_only_part(&ingest->self->authority, chain_count);
     if (!result->changes_permissions)
         return 0;
+    key_quarantine_on_key_change(ingest);
     const size_t removal_count = count_removals(&ingest->self->directory);
     directory_recheck(&ingest->self->directory, &ingest->self->authority);
     if (ingest->self->is_loaded && (rewind_count != ingest->self->authority.rewind_count ||
@@ -406,7 +408,7 @@ static int refuse_quarantined(struct ingest *ingest, struct quarantine_item *ite
     const struct job *job = jobs_find(ingest->jobs, item->mark.job);
     item->was_refused = true;
     if (item->mark.job[0] && quarantine_is_missing(item, &ingest->self->table))
-        jobs_announce_quarantine(ingest->jobs, &item->mark.record);
+        jobs_announce_quarantine(ingest->jobs, item->mark.record.b);
     if (is_new && job && job->row)
         jobs_update(ingest, job->row); // stops the version that the record replaces
     return refuse(
@@ -420,11 +422,15 @@ static int add_guarded(struct ingest *ingest, const struct envelope *envelope, e
     struct quarantine *quarantine = &ingest->self->quarantine;
     if (!is_dispensable(envelope->kind) || !find_key(ingest, envelope))
         return add_record(ingest, envelope, origin, result);
+    if (key_quarantine_refuses(ingest, envelope)) // one entry in the log covers all that are on disk
+        return origin == INGEST_DISK
+                   ? INGEST_KNOWN
+                   : refuse(result, "the key is quarantined on this node; see `katydid status`");
     const struct record_id id = ingest_id(ingest, envelope);
     struct quarantine_item *item = quarantine_find(quarantine, &id.hash);
     if (quarantine_level_of(item) == QUARANTINE_NOT_LOADED)
         return refuse_quarantined(ingest, item, result);
-    struct quarantine_scope scope = quarantine_enter(quarantine, QUARANTINE_IN_INGEST, &id.hash, 0, "");
+    struct quarantine_scope scope = quarantine_enter_ingest(quarantine, &id.hash, &envelope->signer);
     const bool is_suspect = item && envelope->kind == ENVELOPE_DEFINITION;
     const int outcome = (is_suspect ? add_suspect : add_record)(ingest, envelope, origin, result);
     QUARANTINE_TEST_POINT(quarantine, "ingest");

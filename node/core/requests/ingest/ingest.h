@@ -30,10 +30,11 @@ struct ingest {
     struct audit_queue audit_queue;
     struct held_records held;
     struct refused_records refused;
-    struct timeout sweep_timer;  // of ingest/withdrawals.c
-    struct timeout reload_timer; // after revocations, expulsions or demotions were undone
-    bool owes_retry;             // a record has been accepted since the waiting ones were last retried
-    struct timeout retry_timer;  // causes a step when that retry may happen
+    struct timeout sweep_timer;      // of ingest/withdrawals.c
+    struct timeout reload_timer;     // after revocations, expulsions or demotions were undone
+    struct timeout quarantine_timer; // of ingest/key_quarantine.c
+    bool owes_retry;                 // a record has been accepted since the waiting ones were last retried
+    struct timeout retry_timer;      // causes a step when that retry may happen
     struct rate_limiter retry_rate;
 
     struct node_metrics report;

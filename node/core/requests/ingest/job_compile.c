@@ -77,6 +77,19 @@ static void deny(struct job *job, const char *cause)
     jobs_set_problem(job, reason_make(REASON_JOB_DENIED, cause).packed);
 }
 
+static void report_quarantine(struct ingest *ingest, struct job *job)
+{
+    const struct self *self = ingest->self;
+    const char *node = fleet_node_name(ingest->fleet, &self->id);
+    if (quarantine_holds_key(&self->quarantine, &self->authority,
+                             &job->spec.signer)) { // announced as a whole
+        jobs_set_problem(job, reason_make(REASON_SIGNER_QUARANTINED, node).packed);
+        return;
+    }
+    jobs_set_problem(job, reason_make(REASON_JOB_QUARANTINED, node, job->name).packed);
+    jobs_announce_quarantine(ingest->jobs, job->spec.definition_id.b);
+}
+
 static timer_callback release_zones;
 
 // Compiles all triggers of the job. While the job's time zone is still loading, that is reported in
@@ -103,9 +116,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
     if (job->spec.is_quarantined) {
         for (size_t i = 0; zone && i < job->trigger_count; i++)
             (void)jobs_compile_join(definition, &job->triggers[i], zone, &(struct trigger_error){0});
-        const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
-        jobs_set_problem(job, reason_make(REASON_JOB_QUARANTINED, node, job->name).packed);
-        jobs_announce_quarantine(ingest->jobs, &job->spec.definition_id);
+        report_quarantine(ingest, job);
         return;
     }
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "compile");
@@ -473,7 +484,9 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         jobs_free_if_deleted(ingest->jobs, job);
         return;
     }
+    const struct node_id signer = table_record_signer(row->active);
     OWN(job, spec).is_quarantined =
+        quarantine_holds_key(&ingest->self->quarantine, &ingest->self->authority, &signer) ||
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
     task_changes_apply(ingest->schedule, job);

@@ -166,8 +166,8 @@ static enum inquiry_next_step judge(struct ingest *ingest, struct inquiry *inqui
         quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)))
         return INQUIRY_SETTLED;
     CLEANUP(quarantine_leave)
-    __attribute__((unused)) struct quarantine_scope scope = quarantine_enter(
-        &ingest->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash, record->stamp, of->job);
+    __attribute__((unused)) struct quarantine_scope scope =
+        quarantine_enter_job(&ingest->self->quarantine, record, of->job);
     table_record_definition(record, &arena, &definition);
     const struct job former = {.name = of->job,
                                .incarnation = of->incarnation,

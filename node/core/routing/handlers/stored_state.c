@@ -20,12 +20,14 @@
 
 #include <string.h>
 
+enum { IGNORED_LINE_COUNT = 8 }; // a revoked key can leave thousands of records
+
 static void load_record(struct core *core, struct bytes envelope)
 {
     struct ingest_result result;
     const struct node_id no_node = {{0}};
     int outcome = ingest_record(&core->ingest, envelope, INGEST_DISK, &result);
-    if (outcome == INGEST_REFUSED)
+    if (outcome == INGEST_REFUSED && core->self.rejected <= IGNORED_LINE_COUNT)
         outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", result.text);
     if (outcome == INGEST_SIGNER_UNKNOWN)
         // Keep the record for later, because the record that authorizes its signer may not be loaded yet.
@@ -123,4 +125,12 @@ void stored_state_load(struct core *core, const struct event_row *row)
         ledger_apply_row(&core->ingest, row);
     else
         load_meta(core, row->is.meta.key, row->is.meta.value);
+}
+
+void stored_state_end(struct core *core)
+{
+    if (core->self.rejected > IGNORED_LINE_COUNT)
+        outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring %llu more stored records",
+                      (unsigned long long)core->self.rejected - IGNORED_LINE_COUNT);
+    ingest_retry(&core->ingest);
 }

@@ -6,5 +6,6 @@ struct core;
 struct event_row;
 
 void stored_state_load(struct core *core, const struct event_row *row); // ignores an unknown meta key
+void stored_state_end(struct core *core);                               // call after the last row
 
 #endif

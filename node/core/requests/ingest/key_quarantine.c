@@ -1,0 +1,53 @@
+#include "node/core/requests/ingest/key_quarantine.h"
+
+#include "crdt/authority_log.h"
+#include "node/core/fleet/state/outbox.h"
+#include "node/core/fleet/state/self.h"
+#include "node/core/fleet/transport/net.h"
+#include "node/core/jobs/job/event_log.h"
+#include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/run/ledger_flush.h"
+#include "node/core/requests/ingest/ingest.h"
+#include "proto/record/signed_envelope.h"
+
+enum { LIFT_DELAY_MS = 5000 }; // leaves time to answer the operator and to pass the change of keys on
+
+static void lift(void *context, struct timeout *timer)
+{
+    struct ingest *ingest = context;
+    (void)timer;
+    outbox_notice(&ingest->self->outbox, EFFECT_INFO,
+                  "the quarantine of keys has ended; reloading all records");
+    ledger_flush(ingest->runs);
+    outbox_restart(&ingest->self->outbox);
+}
+
+void key_quarantine_begin(struct ingest *ingest)
+{
+    struct self *self = ingest->self;
+    for (size_t i = 0; i < self->quarantine.key_count; i++) {
+        const struct quarantine_key *key = &self->quarantine.keys[i];
+        const uint64_t term_ms = quarantine_term_ms(&self->quarantine, &self->authority, key);
+        if (!term_ms)
+            continue;
+        jobs_announce_quarantine(ingest->jobs, key->id.b);
+        event_log_announce(self, EFFECT_ERROR, NULL, NULL,
+                           jobs_explain_key_quarantine(ingest->jobs, &self->id, &key->id).packed);
+        timer_start(&ingest->net->timers, &ingest->quarantine_timer, self->now_ms + term_ms, lift, ingest);
+    }
+}
+
+void key_quarantine_on_key_change(struct ingest *ingest)
+{
+    struct self *self = ingest->self;
+    self->quarantine.authority_number = authority_log_get_head(&self->authority).number;
+    if (timer_is_running(&ingest->quarantine_timer))
+        timer_start(&ingest->net->timers, &ingest->quarantine_timer, self->now_ms + LIFT_DELAY_MS, lift,
+                    ingest);
+}
+
+bool key_quarantine_refuses(const struct ingest *ingest, const struct envelope *envelope)
+{
+    return (envelope->kind == ENVELOPE_EVENT || envelope->kind == ENVELOPE_RUN_REQUEST) &&
+           quarantine_holds_key(&ingest->self->quarantine, &ingest->self->authority, &envelope->signer);
+}
