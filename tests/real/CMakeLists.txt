@@ -6,7 +6,7 @@ target_compile_definitions(attacker_tool PRIVATE _GNU_SOURCE)
 target_link_libraries(attacker_tool PRIVATE cli io core)
 
 set(environment KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_ATTACKER=$<TARGET_FILE:attacker_tool>
-                KATYDID_TIME_LIMIT_S=870 KATYDID_PATIENCE=4 KATYDID_TESTING=$<BOOL:${KATYDID_TESTING}>
+                KATYDID_PATIENCE=4 KATYDID_TESTING=$<BOOL:${KATYDID_TESTING}>
                 PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/lib)
 
 # This test demands that a job with a period of 1 s misses no due time while it moves between nodes. The catch-up

@@ -110,6 +110,8 @@ function(katydid_test name)
     if(area STREQUAL "real") # real-agent tests mostly wait, so start them first
         math(EXPR seconds "${seconds} + 1000")
         set(resources fleets:1)
+        math(EXPR own_limit_s "${limit_s} - 30") # the test then ends itself, and prints the agents' logs
+        list(APPEND test_ENVIRONMENT KATYDID_TIME_LIMIT_S=${own_limit_s})
     endif()
 
     if(test_PROGRAM)
