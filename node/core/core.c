@@ -25,7 +25,6 @@
 #include "node/core/jobs/run/ledger_flush.h"
 #include "node/core/requests/clock/clock_jump.h"
 #include "node/core/requests/ingest/job_compile.h"
-#include "node/core/requests/ingest/key_quarantine.h"
 #include "node/core/requests/ingest/keys_record.h"
 #include "node/core/requests/join/join_server.h"
 #include "node/core/requests/query/peer_query.h"
@@ -367,7 +366,6 @@ static void finish_loading(struct core *core)
 {
     stored_state_end(core);
     keys_record_update(&core->ingest);
-    key_quarantine_begin(&core->ingest);
     fleet_loaded(core);
     core->self.is_loaded = true;
     runner_feed_all(&core->self);
@@ -574,7 +572,6 @@ static bool has_leftover_work(const struct core *core)
 
 static void do_pending_work(struct core *core, const struct event *event)
 {
-    QUARANTINE_TEST_POINT(&core->self.quarantine, core->self.events.count ? "events" : "step");
     ingest_retry_in_turn(&core->ingest);
     if (!core->self.effort.is_brief)
         jobs_compile_deferred(&core->ingest);

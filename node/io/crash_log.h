@@ -3,8 +3,8 @@
 // A signal handler writes the core's mark to DIR/net/crashes if the event loop faults or aborts. The runner's
 // watchdog sends SIGKILL, which has no handler, so the mark is also written once the loop has spent 0.1 to
 // 0.2 s of CPU time on one step, and erased when that step ends. It then blames the record only if that was
-// marked all the time, and otherwise just its signer. Nothing is written otherwise: a signal
-// from outside, a stopped process, a lack of memory or a power cut blames no record.
+// marked all the time, and otherwise just its signer. Outside such a step, a signal from
+// outside, a stopped process, a lack of memory or a power cut counts as no crash.
 //
 // The file is an array of entries. It ends with an empty one, so that a full disk has room for the next
 // crash. The checksum of an entry covers the version of katydid, so another version starts with no crashes.

@@ -43,13 +43,14 @@
         "record {record}[ of {job:job}] is quarantined and not loaded, because the network process crashed or " \
         "hung on it repeatedly|; report this bug, and replace the record or upgrade katydid") \
     ROW(KEY_QUARANTINED, OTHER, \
-        "key {key} is quarantined on {node} for an hour, because the network process kept crashing or hanging on " \
-        "its records; its jobs, events and run requests wait|; report this bug, and if the key may be stolen, " \
-        "run `katydid key revoke {key}`") \
+        "the jobs of key {key} are quarantined on {node} for an hour, because the network process kept crashing " \
+        "or hanging on them|; report this bug, and if the key may be stolen, run " \
+        "`katydid key revoke {key}`^katydid history") \
     ROW(KEYS_QUARANTINED, OTHER, \
-        "all keys with limits are quarantined on {node} for an hour, because the network process kept crashing " \
-        "or hanging; their jobs, events and run requests wait|; report this bug, look for a flood in " \
-        "`katydid history`, and revoke that key") \
+        "the jobs of all keys with limits are quarantined on {node} for an hour, because the network process " \
+        "kept crashing or hanging|; report this bug, and if `^katydid history` shows a flood, revoke that key") \
+    ROW(WORKER_QUARANTINES_KEYS, OTHER, \
+        "worker {node} reports that it has quarantined the jobs of a key|; `@katydid status` there says why") \
     ROW(SIGNER_QUARANTINED, OTHER, "its key is quarantined on {node}^katydid status") \
     ROW(ZONE_RULES_CHANGED, OTHER, "a change of the time zone data passed over this local time") \
     ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine|: install or update tzdata") \

@@ -225,7 +225,8 @@
         "compromised, run `katydid expel {node}`") \
     ROW(SHARE_USED_UP, OTHER, "{kind} {owner} has used up its share of {table}|; {remedy}") \
     ROW(LOG_EXPIRED_UNRECORDED, OTHER, \
-        "events that expired beyond the key's share: {count:number}; those that started no run get no `missed` row") \
+        "expired events and run requests that may lack a `missed` row, because the key is over its share or " \
+        "quarantined: {count:number}") \
     ROW(LOG_BACKLOG_FULL, OTHER, "runs of this key's jobs are being dropped, and may get no record") \
     ROW(FINDING_OLD_PEER, OTHER, "peer {node} has version 1.0, so it cannot give work to newer workers or hide other jobs from them; upgrade it") \
     ROW(FINDING_FLOOD, OTHER, \

@@ -21,20 +21,47 @@ class KeyQuarantine(fleet_case.FleetCase):
     def crash_on_the_guests_jobs(self):
         for number in range(8):  # one at a time, they would take 16 crashes
             self.one.add(f"guest/j{number}", "--every", "1h", *self.guest, "--", "true")
-        self.restart_with(self.one, "compile guest/ abort")
-        self.expect(self.one, "key guest is quarantined on one")
+        self.restart_with(self.one, "compile guest/j abort")
+        self.expect(self.one, "key guest are quarantined on one")
 
     def crash_count(self):
         return self.one.log_text().count("was killed by signal")
+
+    def revoke_and_await_reload(self):
+        held = self.one.network_process()
+        self.one.run("key", "revoke", "guest")
+        fleet.wait_until(lambda: self.one.find_network_process() not in (held, None), 60, "the node reloads")
+        self.one.wait_ready()
 
     def test_only_the_blamed_key_is_quarantined(self):
         self.crash_on_the_guests_jobs()
         self.assertEqual(self.crash_count(), 3)
         self.one.run("run", "own", "--wait")
         self.one.run("run", "other/job", "--wait", *self.other)
-        self.assertIn("quarantined", self.one.run("emit", "guest/go", *self.guest, status=fleet.FAILED).stderr)
         self.assertIn("its key is quarantined on one", self.one.run("show", "guest/j7").stdout)
+        self.assertEqual(self.status(self.one).count("quarantined on"), 1)
         self.one.run("rm", "guest/j7")
+
+    def test_the_key_still_starts_the_owners_jobs(self):
+        self.one.add("guest/owners", "--event", "guest/go", "--", "true")
+        self.crash_on_the_guests_jobs()
+        self.one.run("emit", "guest/go", "--wait", *self.guest)
+        self.one.run("run", "guest/owners", "--wait", *self.guest)
+
+    def test_revocation_causes_no_further_crash(self):
+        self.crash_on_the_guests_jobs()
+        self.revoke_and_await_reload()
+        self.one.run("run", "own", "--wait")
+        self.assertEqual(self.crash_count(), 3)
+        self.assertNotIn("quarantined", self.status(self.one))
+
+    def test_crashes_on_the_owners_jobs_blame_no_key(self):
+        for name in "bad/a", "bad/b", "bad/c":
+            self.one.add(name, "--every", "1h", "--", "true")
+        self.restart_with(self.one, "compile bad/ abort")
+        fleet.wait_until(lambda: self.status(self.one).count("quarantined on one, whose") == 3, 120, "each job is quarantined")
+        self.assertEqual(self.status(self.one).count("quarantined on"), 3)
+        self.one.run("run", "other/job", "--wait", *self.other)
 
     def test_it_ends_after_an_hour_and_returns_with_one_crash(self):
         self.crash_on_the_guests_jobs()
@@ -42,49 +69,32 @@ class KeyQuarantine(fleet_case.FleetCase):
         self.one.environment["KATYDID_CLOCK_OFFSET_MS"] = str(HOUR_MS - 20000)
         self.one.start(wait=False)
         fleet.wait_until(lambda: self.crash_count() == 4, 60, "the guest's jobs are compiled again")
-        self.expect(self.one, "key guest is quarantined on one")
+        self.expect(self.one, "key guest are quarantined on one")
         self.assertEqual(self.crash_count(), 4)
 
     def test_another_node_takes_the_keys_jobs(self):
         two = self.fleet.join("two", self.one)
         self.one.add("guest/z", "--event", "guest/go", "--prefer", "one", *self.guest, "--", "true")
         self.crash_on_the_guests_jobs()
-        self.expect(two, "key guest is quarantined on one")
+        self.expect(two, "key guest are quarantined on one")
         two.run("emit", "guest/go", *self.guest)
         runs = fleet.wait_until(lambda: two.ended("guest/z", "ok"), 90, "the guest's job runs")
         self.assertEqual([run["node"] for run in runs], ["two"])
         self.one.run("run", "own", "--wait")
 
-    @suite.slow  # waits five times for the watchdog
+    @suite.slow  # waits three times for the watchdog
     def test_revocation_ends_a_hang_that_no_record_explains(self):
-        for _ in range(10):
-            self.one.run("emit", "guest/go", *self.guest)
-        self.restart_with(self.one, "events * spin")
-        self.expect(self.one, "all keys with limits are quarantined on one")
+        self.one.add("other/listener", "--event", "other/go", *self.other, "--", "true")
+        self.one.run("submit", "--batch", "guest/batch", "--each-line", "-", *fleet.USER, *self.guest, "--", "sleep", stdin="600\n0\n")
+        self.one.run("cancel", "guest/batch:1", *self.guest)
+        self.restart_with(self.one, "tasks * spin")
+        self.expect(self.one, "the jobs of all keys with limits are quarantined on one")
         self.one.run("run", "own", "--wait")
-        self.one.run("run", "other/job", *self.other, status=fleet.FAILED)
-        held = self.one.network_process()
-        self.one.run("key", "revoke", "guest")
-        fleet.wait_until(lambda: self.one.find_network_process() not in (held, None), 60, "the node reloads")
-        self.one.wait_ready()
-        self.one.run("run", "other/job", "--wait", *self.other)
-        self.assertNotIn("quarantined", self.status(self.one))
-        self.assertEqual(self.one.log_text().count("ignoring a stored record"), 8)
-        self.assertIn("2 more stored records", self.one.log_text())
-
-
-@needs.hooks
-class WithoutRestrictedKeys(fleet_case.FleetCase):
-    set_point, restart_with, status, expect = (getattr(records.Quarantine, name) for name in ("set_point", "restart_with", "status", "expect"))
-
-    def test_an_unrestricted_key_is_never_quarantined(self):
-        one = self.fleet.first_node()
-        for name in "bad/a", "bad/b", "bad/c", "good":
-            one.add(name, "--every", "1h", "--", "true")
-        self.restart_with(one, "compile bad/ abort")
-        fleet.wait_until(lambda: self.status(one).count("quarantined on one, whose") == 3, 120, "each job is quarantined")
-        self.assertEqual(self.status(one).count("quarantined on"), 3)
-        one.run("run", "good", "--wait")
+        self.one.run("emit", "other/go", *self.other)
+        self.assertEqual(self.one.ended("other/listener"), [])
+        self.revoke_and_await_reload()
+        fleet.wait_until(lambda: self.one.ended("other/listener", "ok"), 60, "the other key's event has waited")
+        self.assertEqual(self.crash_count(), 3)
 
 
 if __name__ == "__main__":

@@ -57,7 +57,7 @@ class Floods(fleet_case.FleetCase):
         expires_s = time.time() + 20
         self.assertEqual(self.flood(lambda _: self.event(b"e", expires_s), 1100), 1100)  # 17,600 runs
         fleet.wait_until(lambda: "share of waiting runs" in " ".join(self.node.run("status", status=None).stdout.split()), 30, "`status` names the key")
-        self.assertRegex(" ".join(self.node.run("why", "lab/j", status=None).stdout.split()), r"expired beyond the key's share: \d+")
+        self.assertRegex(" ".join(self.node.run("why", "lab/j", status=None).stdout.split()), r"over its share or quarantined: \d+")
 
     def test_secrets(self):
         def secret(number):

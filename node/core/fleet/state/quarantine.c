@@ -11,13 +11,10 @@
 
 enum { CRASH_COUNT_MIN = 2, NOT_LOADED_WEIGHT = 4 };
 
-// The counts leave the quarantine of a single record its turn. One key's window outlasts its quarantine, so
-// that a relapse costs one crash.
-static const struct threshold {
-    size_t crash_count;
-    uint64_t window_ms;
-} ONE_KEY = {CRASH_COUNT_MIN + 1, 2 * QUARANTINE_KEY_MS}, ALL_KEYS = {NOT_LOADED_WEIGHT + 1, 10 * MINUTE_MS};
-static_assert(NOT_LOADED_WEIGHT + 1 <= QUARANTINE_KEY_CRASH_COUNT_MAX);
+// A key's window outlasts its quarantine, so that a relapse costs one crash. The other is short, because a
+// rare fault that no key causes must not stop all of them.
+enum { TERM_MS = HOUR_MS, KEY_WINDOW_MS = 2 * TERM_MS, UNMARKED_WINDOW_MS = 10 * MINUTE_MS };
+static_assert((int)QUARANTINE_KEY_CRASH_COUNT > CRASH_COUNT_MIN, "the quarantine of one record comes first");
 
 static const struct node_id NO_KEY = {};
 
@@ -35,6 +32,13 @@ static struct quarantine_key *find_key(const struct quarantine *quarantine, cons
     return FIND_BY(quarantine->keys, quarantine->key_count, id, id);
 }
 
+static bool is_at_limit(const struct quarantine_key *key)
+{
+    const uint64_t window_ms = node_id_is_zero(&key->id) ? UNMARKED_WINDOW_MS : KEY_WINDOW_MS;
+    return key->crash_count >= QUARANTINE_KEY_CRASH_COUNT &&
+           key->ages_ms[QUARANTINE_KEY_CRASH_COUNT - 1] - key->ages_ms[0] <= window_ms;
+}
+
 static void blame_key(struct quarantine *quarantine, const struct node_id *id, uint64_t age_ms)
 {
     struct quarantine_key *key = find_key(quarantine, id);
@@ -45,6 +49,7 @@ static void blame_key(struct quarantine *quarantine, const struct node_id *id, u
     memmove(&key->ages_ms[1], key->ages_ms, sizeof key->ages_ms - sizeof *key->ages_ms);
     key->ages_ms[0] = age_ms;
     key->crash_count++;
+    key->has_reached_limit |= is_at_limit(key);
 }
 
 static void blame_record(struct quarantine *quarantine, const struct quarantine_mark *mark)
@@ -63,14 +68,11 @@ void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine
 {
     if (!hash_is_zero(&crash->mark.record))
         blame_record(quarantine, &crash->mark);
-    if (crash->age_ms > ONE_KEY.window_ms + QUARANTINE_KEY_MS)
-        return;
-    if (crash->authority_number != quarantine->crashed_number)
-        quarantine->key_count = 0;
+    struct quarantine_key *unmarked = find_key(quarantine, &NO_KEY);
+    if (unmarked && crash->authority_number != quarantine->crashed_number)
+        unmarked->crash_count = 0;
     quarantine->crashed_number = crash->authority_number;
-    blame_key(quarantine, &NO_KEY, crash->age_ms);
-    if (!node_id_is_zero(&crash->mark.signer))
-        blame_key(quarantine, &crash->mark.signer, crash->age_ms);
+    blame_key(quarantine, &crash->mark.signer, crash->age_ms);
 }
 
 void quarantine_deinit(struct quarantine *quarantine)
@@ -149,37 +151,33 @@ bool quarantine_applies_to(const struct authority_log *log, const struct node_id
     return authority_log_find_operator(log, key) && share_key_is_restricted(log, key);
 }
 
-static bool has_restricted_key(const struct authority_log *log)
-{
-    for (size_t i = 0; i < log->operator_count; i++)
-        if (quarantine_applies_to(log, &log->operators[i].id))
-            return true;
-    return false;
-}
-
 static uint64_t term_ms(const struct quarantine *quarantine, const struct quarantine_key *key)
 {
-    if (!key || quarantine->crashed_number != quarantine->authority_number)
+    if (!is_at_limit(key) ||
+        (node_id_is_zero(&key->id) && quarantine->crashed_number != quarantine->authority_number))
         return 0;
-    const struct threshold *threshold = node_id_is_zero(&key->id) ? &ALL_KEYS : &ONE_KEY;
-    if (key->crash_count < threshold->crash_count ||
-        key->ages_ms[threshold->crash_count - 1] > key->ages_ms[0] + threshold->window_ms)
-        return 0;
-    return QUARANTINE_KEY_MS - MIN_OF(key->ages_ms[0], (uint64_t)QUARANTINE_KEY_MS);
+    return TERM_MS - MIN_OF(key->ages_ms[0], (uint64_t)TERM_MS);
 }
 
 uint64_t quarantine_term_ms(const struct quarantine *quarantine, const struct authority_log *log,
                             const struct quarantine_key *key)
 {
-    const bool applies =
-        node_id_is_zero(&key->id) ? has_restricted_key(log) : quarantine_applies_to(log, &key->id);
-    return applies ? term_ms(quarantine, key) : 0;
+    for (size_t i = 0; i < log->operator_count; i++) {
+        const struct node_id *id = &log->operators[i].id;
+        if ((node_id_is_zero(&key->id) || node_id_equal(&key->id, id)) &&
+            share_owner_of_key(log, id).class == SHARE_RESTRICTED)
+            return term_ms(quarantine, key);
+    }
+    return 0;
 }
 
 bool quarantine_holds_key(const struct quarantine *quarantine, const struct authority_log *log,
                           const struct node_id *key)
 {
-    return (term_ms(quarantine, find_key(quarantine, &NO_KEY)) ||
-            term_ms(quarantine, find_key(quarantine, key))) &&
-           quarantine_applies_to(log, key);
+    const struct quarantine_key *counts[] = {find_key(quarantine, &NO_KEY), find_key(quarantine, key)};
+    for (size_t i = 0; i < COUNT_OF(counts); i++)
+        if (counts[i] && counts[i]->has_reached_limit && quarantine_applies_to(log, key) &&
+            (term_ms(quarantine, counts[i]) || authority_log_find_operator(log, key)->is_revoked))
+            return true;
+    return false;
 }

@@ -12,11 +12,12 @@
 // An edit lifts the quarantine, because the new version is another record.
 //
 // A hostile key has more records than a node has restarts to spare, and can spread its work so that no record
-// stands out. So crashes are also counted for the signer of the marked record, and for all keys together.
-// After 3 for a restricted key, or 5 in quick succession whatever the mark, that key or every restricted key
-// is quarantined for an hour: its jobs are not scheduled, and its events and run requests are not loaded. Its
-// definitions are, because they keep attachments pinned and older versions inactive. Any change of keys ends
-// this, and begins a new count. requests/ingest/key_quarantine.h announces and lifts it.
+// stands out. So crashes are also counted for the signer of the marked record, and apart from those, if
+// nothing was marked. After 3 of one kind, that key if it is restricted, or else every restricted key, is
+// quarantined for an hour: this node never owns its jobs, and derives no work for them from events and run
+// requests. All records are still loaded, stored and passed on. A change of keys begins a new count of the
+// unmarked crashes. A revoked key that such crashes have ever concerned stays quarantined, because its
+// records remain. requests/ingest/key_quarantine.h announces and lifts the quarantine.
 #ifndef NODE_CORE_FLEET_STATE_QUARANTINE_H
 #define NODE_CORE_FLEET_STATE_QUARANTINE_H
 
@@ -27,7 +28,7 @@ struct authority_log;
 struct table;
 struct table_record;
 
-enum { QUARANTINE_KEY_MS = 60 * 60 * 1000, QUARANTINE_KEY_CRASH_COUNT_MAX = 5 };
+enum { QUARANTINE_KEY_CRASH_COUNT = 3 };
 
 enum quarantine_phase { QUARANTINE_IN_JOB, QUARANTINE_IN_INGEST };
 enum quarantine_level { QUARANTINE_NONE, QUARANTINE_NOT_SCHEDULED, QUARANTINE_NOT_LOADED };
@@ -48,9 +49,10 @@ struct quarantine_crash {
 };
 
 struct quarantine_key {
-    struct node_id id;                                // zero for the count of all crashes
-    uint64_t ages_ms[QUARANTINE_KEY_CRASH_COUNT_MAX]; // of the latest crashes, newest first
+    struct node_id id;                            // zero for the crashes without a mark
+    uint64_t ages_ms[QUARANTINE_KEY_CRASH_COUNT]; // of the latest crashes, newest first
     size_t crash_count;
+    bool has_reached_limit; // at any time
 };
 
 struct quarantine_item {
@@ -65,8 +67,9 @@ struct quarantine { // a zeroed struct is empty
     uint32_t last_serial;
     struct quarantine_item *items; // owned; in the order of their first crashes
     size_t count, capacity;
-    uint64_t authority_number;   // of the last entry of the authority log that has changed a key
-    uint64_t crashed_number;     // the same at the crashes that `keys` counts
+    uint64_t authority_number;   // of the last change of a key that this process has loaded from disk
+    uint64_t crashed_number;     // the same at the counted crashes without a mark
+    bool is_decided;             // `authority_number` is final, and so is the set of quarantined keys
     struct quarantine_key *keys; // owned
     size_t key_count, key_capacity;
 };
@@ -99,7 +102,8 @@ bool quarantine_holds_job(const struct quarantine *quarantine, const struct tabl
 
 // Returns true if `key` is an operator key that a quarantine can affect: a restricted or revoked one.
 bool quarantine_applies_to(const struct authority_log *log, const struct node_id *key);
-// Returns for how many ms from the start of this process the crashes in `key` quarantine some key, or 0.
+// Returns for how many ms from the start of this process the crashes in `key` quarantine some valid key, or
+// 0.
 uint64_t quarantine_term_ms(const struct quarantine *quarantine, const struct authority_log *log,
                             const struct quarantine_key *key);
 // Returns true if the key is quarantined, alone or together with all restricted keys.

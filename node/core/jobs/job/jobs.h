@@ -179,11 +179,12 @@ struct job_spec {
     bool is_service; // `restart: always` (services.h)
     bool takes_upstream_files;
     bool has_each;
-    bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
-    bool is_invalid;        // denied and not compiled (ledger/definition_validator.h)
-    bool is_quarantined;    // not compiled or scheduled on this node (state/quarantine.h)
-    bool is_signer_expired; // the signer's key is outside its validity period
-    bool is_over_share;     // too much of its history cannot be pruned (causes/pinned_share.h)
+    bool is_denied;          // must not run: the signer lacks permission, or a feature is unsupported
+    bool is_invalid;         // denied and not compiled (ledger/definition_validator.h)
+    bool is_quarantined;     // not compiled or scheduled on this node (state/quarantine.h)
+    bool is_key_quarantined; // likewise, and no work is derived for it
+    bool is_signer_expired;  // the signer's key is outside its validity period
+    bool is_over_share;      // too much of its history cannot be pruned (causes/pinned_share.h)
 };
 
 // Claimed attempts that have not started.

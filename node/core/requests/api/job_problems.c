@@ -33,6 +33,8 @@ static void add_job_problem(const struct api *api, const struct job *job, const 
                             struct problem_list *found)
 {
     const char *problem = state->health.problem.packed, *zone_problem = jobs_zone_problem(api->jobs, job);
+    if (reason_find(problem, REASON_SIGNER_QUARANTINED)) // one finding covers the key
+        return;
     if (transient_is_job(job->name)) {
         char batch[NAME_JOB_SIZE];
         transient_strip(job->name, batch);
@@ -157,16 +159,20 @@ static bool may_have_quarantined(const struct features *features)
     return false;
 }
 
-static void find_quarantined_keys(const struct api *api, const struct node_id *node,
+// A worker may be stolen, so its word accuses no key on other nodes.
+static void find_quarantined_keys(const struct api *api, const struct directory_node *node,
                                   struct problem_list *found)
 {
     const struct authority_log *log = &api->self->authority;
-    const struct features *features = fleet_features(api->fleet, node);
+    const struct features *features = fleet_features(api->fleet, &node->id);
+    const bool is_trusted = !node->is_worker || node_id_equal(&node->id, &api->self->id);
     for (size_t i = 0; i <= log->operator_count; i++) {
         const struct node_id key = i ? log->operators[i - 1].id : (struct node_id){0};
-        if (jobs_announces_quarantine(features, key.b) && (!i || quarantine_applies_to(log, &key)))
-            problem_add(found, problem_about_node(api, node),
-                        jobs_explain_key_quarantine(api->jobs, node, &key));
+        if (jobs_announces_quarantine(features, key.b) &&
+            (!i || share_owner_of_key(log, &key).class == SHARE_RESTRICTED))
+            problem_add(found, problem_about_node(api, &node->id),
+                        is_trusted ? jobs_explain_key_quarantine(api->jobs, &node->id, &key)
+                                   : reason_make(REASON_WORKER_QUARANTINES_KEYS, node->name));
     }
 }
 
@@ -184,7 +190,7 @@ void job_problems_find_quarantined(const struct api *api, struct problem_list *f
         const struct features *features = node->is_revoked ? NULL : fleet_features(api->fleet, &node->id);
         if (!may_have_quarantined(features))
             continue;
-        find_quarantined_keys(api, &node->id, found);
+        find_quarantined_keys(api, node, found);
         for (size_t i = 0; i < api->jobs->count; i++) {
             const struct job *job = api->jobs->items[i];
             if (job->row && jobs_announces_quarantine(features, job->spec.definition_id.b))

@@ -422,10 +422,6 @@ static int add_guarded(struct ingest *ingest, const struct envelope *envelope, e
     struct quarantine *quarantine = &ingest->self->quarantine;
     if (!is_dispensable(envelope->kind) || !find_key(ingest, envelope))
         return add_record(ingest, envelope, origin, result);
-    if (key_quarantine_refuses(ingest, envelope)) // one entry in the log covers all that are on disk
-        return origin == INGEST_DISK
-                   ? INGEST_KNOWN
-                   : refuse(result, "the key is quarantined on this node; see `katydid status`");
     const struct record_id id = ingest_id(ingest, envelope);
     struct quarantine_item *item = quarantine_find(quarantine, &id.hash);
     if (quarantine_level_of(item) == QUARANTINE_NOT_LOADED)

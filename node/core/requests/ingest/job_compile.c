@@ -79,10 +79,8 @@ static void deny(struct job *job, const char *cause)
 
 static void report_quarantine(struct ingest *ingest, struct job *job)
 {
-    const struct self *self = ingest->self;
-    const char *node = fleet_node_name(ingest->fleet, &self->id);
-    if (quarantine_holds_key(&self->quarantine, &self->authority,
-                             &job->spec.signer)) { // announced as a whole
+    const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
+    if (job->spec.is_key_quarantined) { // announced as a whole
         jobs_set_problem(job, reason_make(REASON_SIGNER_QUARANTINED, node).packed);
         return;
     }
@@ -485,8 +483,10 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         return;
     }
     const struct node_id signer = table_record_signer(row->active);
+    OWN(job, spec).is_key_quarantined =
+        quarantine_holds_key(&ingest->self->quarantine, &ingest->self->authority, &signer);
     OWN(job, spec).is_quarantined =
-        quarantine_holds_key(&ingest->self->quarantine, &ingest->self->authority, &signer) ||
+        job->spec.is_key_quarantined ||
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
     task_changes_apply(ingest->schedule, job);

@@ -8,7 +8,6 @@
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/jobs/run/ledger_flush.h"
 #include "node/core/requests/ingest/ingest.h"
-#include "proto/record/signed_envelope.h"
 
 enum { LIFT_DELAY_MS = 5000 }; // leaves time to answer the operator and to pass the change of keys on
 
@@ -17,7 +16,7 @@ static void lift(void *context, struct timeout *timer)
     struct ingest *ingest = context;
     (void)timer;
     outbox_notice(&ingest->self->outbox, EFFECT_INFO,
-                  "the quarantine of keys has ended; reloading all records");
+                  "reviewing the quarantine of keys; reloading all records");
     ledger_flush(ingest->runs);
     outbox_restart(&ingest->self->outbox);
 }
@@ -25,6 +24,9 @@ static void lift(void *context, struct timeout *timer)
 void key_quarantine_begin(struct ingest *ingest)
 {
     struct self *self = ingest->self;
+    if (self->quarantine.is_decided)
+        return;
+    self->quarantine.is_decided = true;
     for (size_t i = 0; i < self->quarantine.key_count; i++) {
         const struct quarantine_key *key = &self->quarantine.keys[i];
         const uint64_t term_ms = quarantine_term_ms(&self->quarantine, &self->authority, key);
@@ -40,14 +42,9 @@ void key_quarantine_begin(struct ingest *ingest)
 void key_quarantine_on_key_change(struct ingest *ingest)
 {
     struct self *self = ingest->self;
-    self->quarantine.authority_number = authority_log_get_head(&self->authority).number;
+    if (!self->quarantine.is_decided)
+        self->quarantine.authority_number = authority_log_get_head(&self->authority).number;
     if (timer_is_running(&ingest->quarantine_timer))
         timer_start(&ingest->net->timers, &ingest->quarantine_timer, self->now_ms + LIFT_DELAY_MS, lift,
                     ingest);
-}
-
-bool key_quarantine_refuses(const struct ingest *ingest, const struct envelope *envelope)
-{
-    return (envelope->kind == ENVELOPE_EVENT || envelope->kind == ENVELOPE_RUN_REQUEST) &&
-           quarantine_holds_key(&ingest->self->quarantine, &ingest->self->authority, &envelope->signer);
 }

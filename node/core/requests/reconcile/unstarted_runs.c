@@ -46,14 +46,14 @@ enum {
 
 struct unrecorded {
     uint64_t job_index; // must be the first member
-    uint64_t event_count;
+    uint64_t cause_count;
 };
 
 struct pass {
     struct ingest *ingest;
     uint64_t turn_ms;               // delay of the next query that this node cannot answer itself
     struct share_accounts examined; // see inquiry_admit_expiry()
-    struct unrecorded *unrecorded;  // owned; sorted. The jobs with events that it has refused.
+    struct unrecorded *unrecorded;  // owned; sorted. The jobs with causes that were not examined.
     size_t unrecorded_count, unrecorded_capacity;
 };
 
@@ -169,6 +169,16 @@ static void examine_stranded(const struct ingest *ingest, const struct job *job,
                                                        .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
 }
 
+static void count_unrecorded(struct pass *pass, const struct job *job)
+{
+    const struct unrecorded added = {.job_index = job->index};
+    size_t at;
+    if (!sorted_find(SORTED(pass->unrecorded, pass->unrecorded_count, sorted_by_uint64), &added.job_index,
+                     &at))
+        *SORTED_INSERT(pass->unrecorded, pass->unrecorded_count, pass->unrecorded_capacity, at) = added;
+    pass->unrecorded[at].cause_count++;
+}
+
 static void examine_request(struct pass *pass, const struct table_run_request *row)
 {
     const struct ingest *ingest = pass->ingest;
@@ -181,6 +191,10 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
         manual_runs_record_deleted(ingest->schedule, row);
     if (!job || !job->row || request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row))
         return;
+    if (job->spec.is_key_quarantined) {
+        count_unrecorded(pass, job);
+        return;
+    }
     JOBS_WORK_ON(ingest->jobs, job);
     const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
                                   MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
@@ -221,22 +235,14 @@ static void examine_own(struct pass *pass, const struct job *job, struct expired
         inquire(pass, job, &cause);
 }
 
-static void count_unrecorded(struct pass *pass, const struct job *job)
-{
-    const struct unrecorded added = {.job_index = job->index};
-    size_t at;
-    if (!sorted_find(SORTED(pass->unrecorded, pass->unrecorded_count, sorted_by_uint64), &added.job_index,
-                     &at))
-        *SORTED_INSERT(pass->unrecorded, pass->unrecorded_count, pass->unrecorded_capacity, at) = added;
-    pass->unrecorded[at].event_count++;
-}
-
 static void examine_event(struct pass *pass, const struct job *job, const struct event_set_item *event)
 {
     const struct ingest *ingest = pass->ingest;
     const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id),
                is_late = is_unseen(ingest, event->expires_ms);
-    if (!job || !job->row || !(job->spec.is_per_node || is_late))
+    if (job && job->row && job->spec.is_key_quarantined)
+        count_unrecorded(pass, job);
+    if (!job || !job->row || job->spec.is_key_quarantined || !(job->spec.is_per_node || is_late))
         return;
     JOBS_WORK_ON(ingest->jobs, job);
     struct expired cause = {
@@ -278,7 +284,7 @@ void unstarted_runs_survey(struct ingest *ingest, int64_t since_ms, int64_t unti
     }
     for (size_t i = 0; i < pass.unrecorded_count; i++)
         event_log_add(ingest->self, ingest->jobs->by_index[pass.unrecorded[i].job_index], NULL,
-                      REASON_LOG_EXPIRED_UNRECORDED, pass.unrecorded[i].event_count);
+                      REASON_LOG_EXPIRED_UNRECORDED, pass.unrecorded[i].cause_count);
     free(pass.unrecorded);
     share_deinit(&pass.examined);
 }

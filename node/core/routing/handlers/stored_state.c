@@ -13,6 +13,7 @@
 #include "node/core/jobs/job/lost_requests.h"
 #include "node/core/jobs/job/low_water_mark.h"
 #include "node/core/jobs/job/open_occurrences.h"
+#include "node/core/requests/ingest/key_quarantine.h"
 #include "node/core/requests/ingest/ledger_apply.h"
 #include "node/core/requests/ingest/withdrawals.h"
 #include "node/core/routing/clone/clone_detection.h"
@@ -114,6 +115,7 @@ void stored_state_load(struct core *core, const struct event_row *row)
         load_record(core, row->envelope);
         return;
     }
+    key_quarantine_begin(&core->ingest);
     ingest_retry(&core->ingest);
     if (row->kind == EVENT_ROW_LIST) {
         low_water_load(&core->jobs, row->is.list);
@@ -132,5 +134,6 @@ void stored_state_end(struct core *core)
     if (core->self.rejected > IGNORED_LINE_COUNT)
         outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring %llu more stored records",
                       (unsigned long long)core->self.rejected - IGNORED_LINE_COUNT);
+    key_quarantine_begin(&core->ingest);
     ingest_retry(&core->ingest);
 }

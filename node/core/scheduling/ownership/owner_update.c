@@ -123,6 +123,12 @@ static bool must_yield(const struct takeovers *takeovers, const struct job *job)
 static void update_owner(struct takeovers *takeovers, struct job *job)
 {
     JOBS_WORK_ON(takeovers->jobs, job);
+    if (job->spec.is_key_quarantined) { // for this job, the node is as if offline
+        OWN(&job->ranking, records_skips) = false;
+        if (job->ownership.role != OWNER_STATE_NONE)
+            takeover_drop(takeovers, job);
+        return;
+    }
     struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);

@@ -90,7 +90,7 @@ static void apply(const struct task_change *change, struct jobs_task_state state
 void task_changes_apply(struct schedule *schedule, struct job *job)
 {
     struct changes changes = {.until_ms = schedule->self->wall_ms + REVIEW_MS};
-    if (!job->row || job->spec.fanout_kind != SPREAD_TASKS)
+    if (!job->row || job->spec.fanout_kind != SPREAD_TASKS || job->spec.is_key_quarantined)
         return;
     list_pauses(job, schedule->self->wall_ms, &changes);
     list_requests(schedule->self, job, &changes);
@@ -120,6 +120,7 @@ void task_changes_apply(struct schedule *schedule, struct job *job)
 
 void task_changes_on_request(struct schedule *schedule, struct job *job)
 {
+    QUARANTINE_TEST_POINT(&schedule->self->quarantine, "tasks");
     if (job->task_states_generation == schedule->self->table.generation)
         return;
     if (schedule->self->now_ms >= job->task_states_rest_ms) {

@@ -354,6 +354,8 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     char name[NAME_JOB_SIZE];
     name_join_job(request->namespace_name, request->name, name);
     struct job *job = jobs_find(schedule->jobs, name);
+    if (job && job->spec.is_key_quarantined && !job->run_count) // a run here can still be cancelled
+        return;
     if (job && request->tasks.kind)
         task_changes_on_request(schedule, job);
     if (!schedule->self->is_ready || table_run_request_is_denied(row))
