@@ -318,11 +318,10 @@ int nodes_check_unique(const struct directory *directory, const char *text, cons
     return COMMAND_DONE;
 }
 
-// Returns true if the pattern matches the name of a node with this role.
-static bool matches_role(const struct directory *directory, const char *pattern, bool is_worker)
+static bool names_worker(const struct directory *directory, const char *name)
 {
-    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
-        if (node->is_worker == is_worker && !node->is_revoked && name_glob(pattern, node->name))
+    for (const struct directory_node *node = NULL; (node = directory_next_named(directory, name, node));)
+        if (node->is_worker && !node->is_revoked)
             return true;
     return false;
 }
@@ -330,10 +329,11 @@ static bool matches_role(const struct directory *directory, const char *pattern,
 int nodes_allow_named_workers(struct session *session, struct definition *definition)
 {
     RETURN_IF_ERROR(nodes_load(session));
-    for (size_t i = 0; i < definition->selector_count; i++)
-        if (matches_role(&session->directory, definition->selectors[i], false) &&
-            matches_role(&session->directory, definition->selectors[i], true))
+    for (size_t i = 0; i < definition->selector_count; i++) {
+        const char *selector = definition->selectors[i];
+        if (selector[0] != '!' && !strchr(selector, '=') && strpbrk(selector, "*?"))
             return COMMAND_DONE;
+    }
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (!node->is_worker || !directory_node_holds_name(node) ||
             !definition_allows_name(definition, node->name) ||
@@ -358,7 +358,7 @@ int nodes_fit_pin(struct session *session, const struct definition *base, struct
     if (!base || base->workers || strcmp(base->node, definition->node) != 0)
         return nodes_allow_named_workers(session, definition);
     RETURN_IF_ERROR(nodes_load(session));
-    if (matches_role(&session->directory, definition->node, true))
+    if (names_worker(&session->directory, definition->node))
         print_notice(
             "%s: %s is now the name of a worker, so the job will not run; if you mean that worker, add "
             "`workers: yes` (--workers)",

@@ -42,11 +42,12 @@ int nodes_check_holder(const struct session *session, const struct directory_nod
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
 // Sets `workers` if the signed records, which it loads, show a worker among the nodes that the definition
-// names. The definition must have a pin or a selector by name. A worker chooses its own name, so a pattern
-// that matches both peers and workers sets nothing.
+// names. The definition must have a pin or a selector by name. A worker chooses its own name, and an
+// agent can hide the peers that match, so a selection with a wildcard sets nothing.
 int nodes_allow_named_workers(struct session *session, struct definition *definition) WARN_UNUSED;
 // The same for any definition; only a pin counts. If `base`, the version before or NULL, has that pin without
-// `workers`, a worker has taken the name since, and this only prints a notice.
+// `workers`, a worker has taken the name since, and this only prints a notice. For a pin that the user has
+// not typed, pass the definition itself.
 int nodes_fit_pin(struct session *session, const struct definition *base,
                   struct definition *definition) WARN_UNUSED;
 

@@ -153,8 +153,9 @@ bool archive_names_contents(const char *path)
 
 static bool check_rules(struct packer *packer, const char *path, int error)
 {
-    return !error ||
-           refuse(packer, path, print_format("cannot read its ignore files: %s", strerror(-error)).text);
+    const char *why =
+        error == -ELOOP ? "one is a link; replace it with a copy of its target" : strerror(-error);
+    return !error || refuse(packer, path, print_format("cannot read its ignore files: %s", why).text);
 }
 
 static bool read_parent_rules(struct packer *packer, const char *path, struct ignore_rules *rules)

@@ -15,6 +15,7 @@
 #include "node/cli/output/progress_bar.h"
 #include "node/os/file.h"
 #include "node/runner/sandbox/confine_process.h"
+#include "proto/base/text.h"
 
 struct place {
     struct destination *destination;
@@ -190,6 +191,12 @@ static bool is_of_worker(const struct directory *directory, const char *name)
     return false;
 }
 
+// Returns true if the subfolder is named after a node, which fetch.c prefixes unless a record confirms it.
+static bool is_node_folder(const struct session *session, const char *name)
+{
+    return name && (text_starts_with(name, "node-") || directory_next_named(&session->directory, name, NULL));
+}
+
 // Whoever holds an invite token chooses a node's name, which must not select one of the user's folders. In
 // the home folder, even a new one such as `bin` has a meaning. Workers could take the names of all entries of
 // a folder.
@@ -197,7 +204,7 @@ static int check_subfolder(const struct destination *destination, const struct s
 {
     const char *name = destination->subfolder;
     const struct sudo_caller *caller = sudo_find_caller();
-    if (!name || !directory_next_named(&session->directory, name, NULL))
+    if (!is_node_folder(session, name))
         return COMMAND_DONE;
     AUTO_FREE char *path = realpath(destination->path, NULL);
     AUTO_FREE char *folder = print_new("%s/%s", destination->path, name);
@@ -215,7 +222,7 @@ static int check_subfolder(const struct destination *destination, const struct s
 static void remember_subfolder(const struct destination *destination, const struct session *session)
 {
     const char *name = destination->subfolder;
-    if (!name || destination->target.options.is_dry || !directory_next_named(&session->directory, name, NULL))
+    if (destination->target.options.is_dry || !is_node_folder(session, name))
         return;
     AUTO_FREE char *path = realpath(destination->path, NULL);
     if (path)

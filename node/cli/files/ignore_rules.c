@@ -77,14 +77,16 @@ void ignore_enter(struct ignore_rules *rules, const char *name)
             list->folder = bytes_of_text(arena_text_format(rules->arena, "%s%s/", path_of(list), name));
 }
 
-// Like git, this follows no link to an ignore file.
+// Like git, this follows no link to an ignore file. Git then ignores nothing by it, but a linked
+// .katydidignore is an error.
 static int read_file(struct ignore_rules *rules, enum ignore_origin origin, int folder, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     struct stat status;
-    if (origin > rules->last || fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
-        !S_ISREG(status.st_mode))
+    if (origin > rules->last || fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return 0;
+    if (!S_ISREG(status.st_mode))
+        return origin == IGNORE_OWN && S_ISLNK(status.st_mode) ? -ELOOP : 0;
     CLEANUP(file_close_fd) int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     RETURN_IF_ERROR(fd < 0 ? -errno : file_read(fd, FILE_SIZE_MAX, &text));
     if (text.size > FILE_SIZE_MAX)

@@ -97,6 +97,10 @@ class ProjectFolders(ProjectCase):
                 "(cat /etc/passwd; echo anna:x:4321:4321::$PWD/anna:/bin/sh) >passwd")
         self.sh("""unshare --mount sh -c 'mount --bind passwd /etc/passwd; SUDO_USER=anna katydid exec --user root --attach p/. --shell "test -e b -a ! -e a -a ! -e c"'""")
 
+    def test_a_linked_ignore_file_is_refused(self):
+        self.sh("echo .env >p/.dockerignore; touch p/.env; ln -s .dockerignore p/.katydidignore")
+        self.assertIn("one is a link", self.sh("katydid exec $U --attach p -- true", 1))
+
     def test_a_sent_link_is_followed_only_within_its_tree(self):
         self.sh("mkdir to; echo old >to/key; echo new >p/f; ln -s $PWD/to/key p/far; ln -s ../key p/near; ln -s f p/inner; "
                 "katydid cp $U p a:$PWD/to; cmp to/p/inner p/f")

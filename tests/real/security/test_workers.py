@@ -94,9 +94,14 @@ class Workers(fleet_case.FleetCase):
         peer.run("set", "dump", "--workers")
         peer.run("run", "dump", "--wait")
 
-        for selection, names in (["web*"], ["web1"]), (["web*", "--workers"], ["web1", "web2"]), (["d*"], ["db"]):
+        for selection, names in (["web*"], ["web1"]), (["web*", "--workers"], ["web1", "web2"]), (["db"], ["db"]):
             ran = peer.ask("exec", "--node", *selection, *fleet.USER, "--", "true")
             self.assertEqual([row["node"] for row in ran["nodes"]], names)
+        self.assertIn("--workers", peer.run("exec", "--node", "d*", *fleet.USER, "--", "true", status=fleet.NOT_FOUND).stderr)
+
+        peer.run("rm", "dump")
+        self.assertIn("--workers", peer.run("revert", "dump", "1").stderr)
+        self.assertNotIn("workers: yes", peer.run("export").stdout)
 
     def test_replacement_repeats_nothing(self):
         peer = self.fleet.first_node("peer1")

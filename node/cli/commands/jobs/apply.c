@@ -263,7 +263,7 @@ static int plan_job(void *context, const struct job_view *view)
                           job_set_is_export_of(job, base));
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
-        RETURN_IF_ERROR(nodes_fit_pin(&plan->session, base, &job->definition));
+        RETURN_IF_ERROR(nodes_fit_pin(&plan->session, plan->revert ? definition : base, &job->definition));
         revoked_changes_notice_job(&plan->session, &job->definition);
         is_same = may_stay && (job_change_is_signed(definition, base, view->signed_.body) ||
                                job_yaml_is_same(definition, base));
