@@ -572,6 +572,7 @@ static bool has_leftover_work(const struct core *core)
 
 static void do_pending_work(struct core *core, const struct event *event)
 {
+    QUARANTINE_TEST_POINT(&core->self.quarantine, core->self.is_loaded ? "step" : "load");
     ingest_retry_in_turn(&core->ingest);
     if (!core->self.effort.is_brief)
         jobs_compile_deferred(&core->ingest);

@@ -43,7 +43,7 @@
         "record {record}[ of {job:job}] is quarantined and not loaded, because the network process crashed or " \
         "hung on it repeatedly|; report this bug, and replace the record or upgrade katydid") \
     ROW(KEY_QUARANTINED, OTHER, \
-        "the jobs of key {key} are quarantined on {node} for an hour, because the network process kept crashing " \
+        "the jobs and run requests of key {key} are quarantined on {node} for an hour, because the network process kept crashing " \
         "or hanging on them|; report this bug, and if the key may be stolen, run " \
         "`katydid key revoke {key}`^katydid history") \
     ROW(KEYS_QUARANTINED, OTHER, \

@@ -42,11 +42,10 @@ class KeyQuarantine(fleet_case.FleetCase):
         self.assertEqual(self.status(self.one).count("quarantined on"), 1)
         self.one.run("rm", "guest/j7")
 
-    def test_the_key_still_starts_the_owners_jobs(self):
+    def test_the_keys_events_still_start_the_owners_jobs(self):
         self.one.add("guest/owners", "--event", "guest/go", "--", "true")
         self.crash_on_the_guests_jobs()
         self.one.run("emit", "guest/go", "--wait", *self.guest)
-        self.one.run("run", "guest/owners", "--wait", *self.guest)
 
     def test_revocation_causes_no_further_crash(self):
         self.crash_on_the_guests_jobs()
@@ -82,19 +81,41 @@ class KeyQuarantine(fleet_case.FleetCase):
         self.assertEqual([run["node"] for run in runs], ["two"])
         self.one.run("run", "own", "--wait")
 
+    def submit(self, *key):
+        self.one.run("submit", "--batch", "guest/batch", "--each-line", "-", *fleet.USER, *key, "--", "sleep", stdin="600\n0\n")
+
+    def test_a_request_about_the_owners_job_blames_its_signer(self):
+        self.submit()
+        self.one.run("cancel", "guest/batch:1", *self.guest)
+        self.restart_with(self.one, "tasks * abort")
+        self.expect(self.one, "key guest are quarantined on one")
+        self.revoke_and_await_reload()
+        self.assertEqual(self.crash_count(), 3)
+
+    def crash_without_a_mark(self, how):
+        self.restart_with(self.one, f"step * {how}")
+        fleet.wait_until(lambda: self.crash_count() >= 3, 120, "three crashes")
+        self.set_point(self.one, "")
+        self.one.wait_ready()
+
+    def test_a_key_that_is_granted_afterwards_is_not_quarantined(self):
+        for name in "guest", "other":
+            self.one.run("key", "revoke", name)
+        self.crash_without_a_mark("abort")
+        late = ("--operator", self.one.operator("late", "--namespace", "late", *fleet.USER))
+        self.one.add("late/job", *late, "--", "true")
+        self.one.run("run", "late/job", "--wait", *late)
+
     @suite.slow  # waits three times for the watchdog
     def test_revocation_ends_a_hang_that_no_record_explains(self):
         self.one.add("other/listener", "--event", "other/go", *self.other, "--", "true")
-        self.one.run("submit", "--batch", "guest/batch", "--each-line", "-", *fleet.USER, *self.guest, "--", "sleep", stdin="600\n0\n")
-        self.one.run("cancel", "guest/batch:1", *self.guest)
-        self.restart_with(self.one, "tasks * spin")
+        self.crash_without_a_mark("spin")
         self.expect(self.one, "the jobs of all keys with limits are quarantined on one")
         self.one.run("run", "own", "--wait")
         self.one.run("emit", "other/go", *self.other)
         self.assertEqual(self.one.ended("other/listener"), [])
         self.revoke_and_await_reload()
         fleet.wait_until(lambda: self.one.ended("other/listener", "ok"), 60, "the other key's event has waited")
-        self.assertEqual(self.crash_count(), 3)
 
 
 if __name__ == "__main__":

@@ -59,6 +59,16 @@ class Floods(fleet_case.FleetCase):
         fleet.wait_until(lambda: "share of waiting runs" in " ".join(self.node.run("status", status=None).stdout.split()), 30, "`status` names the key")
         self.assertRegex(" ".join(self.node.run("why", "lab/j", status=None).stdout.split()), r"over its share or quarantined: \d+")
 
+    @suite.nightly
+    def test_retries_of_a_step_of_many_serial_chains(self):
+        for number in range(100):
+            self.node.add(f"lab/s{number}", "--serial-chain", "--operator", self.key_file, "--", "true")
+        self.node.add("lab/j", "--after", "lab/s*", "--operator", self.key_file, "--", "true")
+        now_ms = int(time.time() * 1000)
+        retry = {2: 1, 3: b"lab", 4: b"j", 7: now_ms, 8: now_ms + 3600000, 10: 1, 11: self.number, 210: now_ms - 100000}
+        self.assertEqual(self.flood(lambda _: self.sign(RUN_REQUEST, retry | {1: os.urandom(16), 211: os.urandom(32)}, 9), 500), 500)
+        self.assertIn("share of waiting runs", " ".join(self.node.run("status", status=None).stdout.split()))
+
     def test_secrets(self):
         def secret(number):
             return self.sign(SECRET, {1: b"lab", 2: b"s%d" % number, 3: 1, 4: 1, 6: self.number, 10: b"k" * 32, 11: [b"r" * 64], 12: b"c" * 80}, 5)

@@ -55,10 +55,13 @@ struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledge
     return subject;
 }
 
-void inquiry_open_chain(struct self *self, const char *job, struct ledger_root root, uint64_t delay_ms)
+struct inquiry *inquiry_open_chain(struct self *self, const char *job, struct ledger_root root,
+                                   uint64_t delay_ms)
 {
     const struct ledger_occurrence subject = inquiry_about_chain(job, &root);
-    *(bool *)inquiry_open(self, INQUIRY_CHAIN, &subject, delay_ms, sizeof(bool))->detail = true;
+    struct inquiry *inquiry = inquiry_open(self, INQUIRY_CHAIN, &subject, delay_ms, sizeof(bool));
+    *(bool *)inquiry->detail = true;
+    return inquiry;
 }
 
 bool inquiry_has_open_chain(const struct self *self, const char *job)
@@ -149,7 +152,7 @@ void inquiry_charge(struct self *self, struct inquiry *inquiry, const struct nod
     share_charge(&self->inquiries.steps, &(struct share_owner){*key, SHARE_RESTRICTED}, SHARE_ONE);
 }
 
-bool inquiry_admit_expiry(struct self *self, struct share_accounts *examined, const struct node_id *key)
+bool inquiry_admit(struct self *self, struct share_accounts *examined, const struct node_id *key)
 {
     const struct share_amount limit = {.count = STEPS_PER_TRIGGER * trigger_limit(self, key)};
     if (share_reaches(share_used(examined, key), limit) || inquiry_share_is_used_up(self, key)) {

@@ -85,7 +85,7 @@ struct inquiry_survey {                 // what reconcile/reconciler.h has last 
 
 struct inquiry_skip {
     struct node_id key; // must be the first member
-    uint64_t at_ms;     // monotonic time at which inquiry_admit_expiry() last failed for it
+    uint64_t at_ms;     // monotonic time at which inquiry_admit() last failed for it
 };
 
 struct inquiries {
@@ -143,9 +143,9 @@ struct inquiry *inquiry_open_step(struct self *self, const struct node_id *key,
 bool inquiry_share_is_used_up(const struct self *self, const struct node_id *key);
 // Counts an inquiry, which may be NULL, towards that share until it is closed.
 void inquiry_charge(struct self *self, struct inquiry *inquiry, const struct node_id *key);
-// Returns true if a survey may examine one more expired event for a trigger of `key`. A key's events times
-// its triggers make millions. `examined` holds the counts of that survey.
-bool inquiry_admit_expiry(struct self *self, struct share_accounts *examined, const struct node_id *key);
+// Returns true if one pass over events or run requests may open one more inquiry for `key`. A key's records
+// times its jobs make millions. `examined` holds the counts of that pass.
+bool inquiry_admit(struct self *self, struct share_accounts *examined, const struct node_id *key);
 // Returns true if runs of the key go unrecorded because of that share, or have within the last hour.
 bool inquiry_has_skipped(const struct self *self, const struct node_id *key);
 // Queues an inquiry about a job of `key`, which is NULL if the job is unknown.
@@ -166,7 +166,8 @@ void inquiry_close(struct self *self, struct inquiry *inquiry); // for the recon
 struct ledger_occurrence inquiry_about(const char *job);        // returns the subject for a whole job
 struct ledger_occurrence inquiry_about_chain(const char *job, const struct ledger_root *root);
 // Keeps the first job of a serial chain busy until requests/chains/step_inquiry.c has seen the chain run end.
-void inquiry_open_chain(struct self *self, const char *job, struct ledger_root root, uint64_t delay_ms);
+struct inquiry *inquiry_open_chain(struct self *self, const char *job, struct ledger_root root,
+                                   uint64_t delay_ms);
 // Returns true while a chain run keeps its first job busy.
 bool inquiry_has_open_chain(const struct self *self, const char *job);
 struct inquiry *inquiry_find(const struct self *self, enum inquiry_kind kind,

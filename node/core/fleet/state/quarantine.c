@@ -3,6 +3,7 @@
 #include "crdt/authority_log.h"
 #include "crdt/fair_share.h"
 #include "crdt/job_table.h"
+#include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
 
 #include <stdatomic.h>
@@ -77,6 +78,7 @@ void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine
 
 void quarantine_deinit(struct quarantine *quarantine)
 {
+    free(quarantine->held);
     free(quarantine->keys);
     free(quarantine->items);
     *quarantine = (struct quarantine){0};
@@ -95,6 +97,8 @@ static struct quarantine_scope enter(struct quarantine *quarantine, struct quara
 struct quarantine_scope quarantine_enter_job(struct quarantine *quarantine,
                                              const struct table_record *definition, const char *job)
 {
+    if (quarantine->current.phase == QUARANTINE_IN_REQUEST)
+        return (struct quarantine_scope){0};
     struct quarantine_mark mark = {.record = definition->id.hash,
                                    .signer = table_record_signer(definition),
                                    .stamp = definition->stamp,
@@ -108,6 +112,15 @@ struct quarantine_scope quarantine_enter_ingest(struct quarantine *quarantine, c
 {
     return enter(quarantine, &(struct quarantine_mark){
                                  .record = *record, .signer = *signer, .phase = QUARANTINE_IN_INGEST});
+}
+
+struct quarantine_scope quarantine_enter_request(struct quarantine *quarantine,
+                                                 const struct authority_log *log,
+                                                 const struct node_id *signer)
+{
+    if (!quarantine_applies_to(log, signer))
+        return (struct quarantine_scope){0};
+    return enter(quarantine, &(struct quarantine_mark){.signer = *signer, .phase = QUARANTINE_IN_REQUEST});
 }
 
 void quarantine_leave(struct quarantine_scope *scope)
@@ -171,13 +184,28 @@ uint64_t quarantine_term_ms(const struct quarantine *quarantine, const struct au
     return 0;
 }
 
-bool quarantine_holds_key(const struct quarantine *quarantine, const struct authority_log *log,
-                          const struct node_id *key)
+static bool counts_against(const struct quarantine *quarantine, const struct node_id *counted,
+                           const struct authority_log_operator *operator_)
 {
-    const struct quarantine_key *counts[] = {find_key(quarantine, &NO_KEY), find_key(quarantine, key)};
-    for (size_t i = 0; i < COUNT_OF(counts); i++)
-        if (counts[i] && counts[i]->has_reached_limit && quarantine_applies_to(log, key) &&
-            (term_ms(quarantine, counts[i]) || authority_log_find_operator(log, key)->is_revoked))
-            return true;
-    return false;
+    const struct quarantine_key *key = find_key(quarantine, counted);
+    return key && key->has_reached_limit && (operator_->is_revoked || term_ms(quarantine, key));
+}
+
+void quarantine_decide(struct quarantine *quarantine, const struct authority_log *log)
+{
+    quarantine->is_decided = true;
+    for (size_t i = 0; i < log->operator_count; i++) {
+        const struct authority_log_operator *operator_ = &log->operators[i];
+        const bool is_blamed = counts_against(quarantine, &operator_->id, operator_);
+        if ((is_blamed || counts_against(quarantine, &NO_KEY, operator_)) &&
+            quarantine_applies_to(log, &operator_->id))
+            *APPEND(quarantine->held, quarantine->held_count, quarantine->held_capacity) =
+                (struct quarantine_held_key){operator_->id, is_blamed};
+    }
+}
+
+const struct quarantine_held_key *quarantine_find_held(const struct quarantine *quarantine,
+                                                       const struct node_id *key)
+{
+    return sorted_lookup(SORTED(quarantine->held, quarantine->held_count, sorted_by_node), key);
 }

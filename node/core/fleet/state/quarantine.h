@@ -12,12 +12,12 @@
 // An edit lifts the quarantine, because the new version is another record.
 //
 // A hostile key has more records than a node has restarts to spare, and can spread its work so that no record
-// stands out. So crashes are also counted for the signer of the marked record, and apart from those, if
-// nothing was marked. After 3 of one kind, that key if it is restricted, or else every restricted key, is
-// quarantined for an hour: this node never owns its jobs, and derives no work for them from events and run
-// requests. All records are still loaded, stored and passed on. A change of keys begins a new count of the
-// unmarked crashes. A revoked key that such crashes have ever concerned stays quarantined, because its
-// records remain. requests/ingest/key_quarantine.h announces and lifts the quarantine.
+// stands out. So crashes are also counted for the marked signer, and apart from those, if nothing was marked.
+// After 3 of one kind, that key if it is restricted, or else every restricted key, is quarantined for an
+// hour: this node never owns its jobs. The key's run requests wait too, and if it is blamed by name, even
+// those about other keys' jobs. All records are still loaded, stored and passed on. A change of keys begins a
+// new count of the unmarked crashes. A revoked key that such crashes have ever concerned stays quarantined,
+// because its records remain. requests/ingest/key_quarantine.h announces and lifts the quarantine.
 #ifndef NODE_CORE_FLEET_STATE_QUARANTINE_H
 #define NODE_CORE_FLEET_STATE_QUARANTINE_H
 
@@ -30,7 +30,7 @@ struct table_record;
 
 enum { QUARANTINE_KEY_CRASH_COUNT = 3 };
 
-enum quarantine_phase { QUARANTINE_IN_JOB, QUARANTINE_IN_INGEST };
+enum quarantine_phase { QUARANTINE_IN_JOB, QUARANTINE_IN_INGEST, QUARANTINE_IN_REQUEST };
 enum quarantine_level { QUARANTINE_NONE, QUARANTINE_NOT_SCHEDULED, QUARANTINE_NOT_LOADED };
 
 struct quarantine_mark {
@@ -55,6 +55,11 @@ struct quarantine_key {
     bool has_reached_limit; // at any time
 };
 
+struct quarantine_held_key {
+    struct node_id id; // must be the first member
+    bool is_blamed;    // by name
+};
+
 struct quarantine_item {
     struct quarantine_mark mark; // of the latest crash
     uint32_t weight;             // 1 for each crash on the job, 2 for each while ingesting
@@ -69,9 +74,11 @@ struct quarantine { // a zeroed struct is empty
     size_t count, capacity;
     uint64_t authority_number;   // of the last change of a key that this process has loaded from disk
     uint64_t crashed_number;     // the same at the counted crashes without a mark
-    bool is_decided;             // `authority_number` is final, and so is the set of quarantined keys
+    bool is_decided;             // quarantine_decide() has been called
     struct quarantine_key *keys; // owned
     size_t key_count, key_capacity;
+    struct quarantine_held_key *held; // owned; sorted
+    size_t held_count, held_capacity;
 };
 
 struct quarantine_scope {
@@ -88,6 +95,11 @@ struct quarantine_scope quarantine_enter_job(struct quarantine *quarantine,
                                              const struct table_record *definition, const char *job);
 struct quarantine_scope quarantine_enter_ingest(struct quarantine *quarantine, const struct hash *record,
                                                 const struct node_id *signer);
+// Marks only the signer of a run request, and only a restricted one. It then counts instead of any job
+// within.
+struct quarantine_scope quarantine_enter_request(struct quarantine *quarantine,
+                                                 const struct authority_log *log,
+                                                 const struct node_id *signer);
 void quarantine_leave(struct quarantine_scope *scope);
 
 // Returns the record's crashes, or NULL if it has caused none.
@@ -106,9 +118,11 @@ bool quarantine_applies_to(const struct authority_log *log, const struct node_id
 // 0.
 uint64_t quarantine_term_ms(const struct quarantine *quarantine, const struct authority_log *log,
                             const struct quarantine_key *key);
-// Returns true if the key is quarantined, alone or together with all restricted keys.
-bool quarantine_holds_key(const struct quarantine *quarantine, const struct authority_log *log,
-                          const struct node_id *key);
+// Chooses the keys that are quarantined for the life of this process. Call once `log` is loaded.
+void quarantine_decide(struct quarantine *quarantine, const struct authority_log *log);
+// Returns the key if it is one of those, otherwise NULL.
+const struct quarantine_held_key *quarantine_find_held(const struct quarantine *quarantine,
+                                                       const struct node_id *key);
 
 #ifdef KATYDID_TESTING
 // If set, it is called with the name of a place in the core and the current mark, so that a test can crash

@@ -483,8 +483,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         return;
     }
     const struct node_id signer = table_record_signer(row->active);
-    OWN(job, spec).is_key_quarantined =
-        quarantine_holds_key(&ingest->self->quarantine, &ingest->self->authority, &signer);
+    OWN(job, spec).is_key_quarantined = quarantine_find_held(&ingest->self->quarantine, &signer);
     OWN(job, spec).is_quarantined =
         job->spec.is_key_quarantined ||
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);

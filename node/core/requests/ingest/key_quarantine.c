@@ -26,7 +26,7 @@ void key_quarantine_begin(struct ingest *ingest)
     struct self *self = ingest->self;
     if (self->quarantine.is_decided)
         return;
-    self->quarantine.is_decided = true;
+    quarantine_decide(&self->quarantine, &self->authority);
     for (size_t i = 0; i < self->quarantine.key_count; i++) {
         const struct quarantine_key *key = &self->quarantine.keys[i];
         const uint64_t term_ms = quarantine_term_ms(&self->quarantine, &self->authority, key);

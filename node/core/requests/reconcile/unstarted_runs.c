@@ -52,7 +52,7 @@ struct unrecorded {
 struct pass {
     struct ingest *ingest;
     uint64_t turn_ms;               // delay of the next query that this node cannot answer itself
-    struct share_accounts examined; // see inquiry_admit_expiry()
+    struct share_accounts examined; // see inquiry_admit()
     struct unrecorded *unrecorded;  // owned; sorted. The jobs with causes that were not examined.
     size_t unrecorded_count, unrecorded_capacity;
 };
@@ -251,7 +251,7 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
         cause.key.schedule_version = job->triggers[cause.key.trigger].schedule_version;
         if (!is_due(ingest, job, cause.key.trigger, event))
             continue;
-        if (!inquiry_admit_expiry(ingest->self, &pass->examined, &job->spec.signer)) {
+        if (!inquiry_admit(ingest->self, &pass->examined, &job->spec.signer)) {
             count_unrecorded(pass, job);
             return;
         }

@@ -90,7 +90,7 @@ static void apply(const struct task_change *change, struct jobs_task_state state
 void task_changes_apply(struct schedule *schedule, struct job *job)
 {
     struct changes changes = {.until_ms = schedule->self->wall_ms + REVIEW_MS};
-    if (!job->row || job->spec.fanout_kind != SPREAD_TASKS || job->spec.is_key_quarantined)
+    if (!job->row || job->spec.fanout_kind != SPREAD_TASKS)
         return;
     list_pauses(job, schedule->self->wall_ms, &changes);
     list_requests(schedule->self, job, &changes);

@@ -334,28 +334,65 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
                                                               .data = bytes_of_text(name)});
 }
 
-// The retry of a later step reopens a chain run, which makes the first job of a serial chain busy again.
-static void hold_serial_chains(struct schedule *schedule, const struct job *job,
-                               const struct run_request *retry)
+struct pass {                        // over requests about one job
+    struct chain_graph serial_heads; // the first jobs of the serial chains that the job may be part of
+    bool has_heads;
+    struct share_accounts examined; // see inquiry_admit()
+};
+
+static void pass_deinit(struct pass *pass)
 {
-    enum { CLAIM_MS = 3000 }; // until then, the history may not show the retry
+    chain_graph_deinit(&pass->serial_heads);
+    share_deinit(&pass->examined);
+}
+
+static void find_serial_heads(struct schedule *schedule, const struct job *job, struct chain_graph *ret)
+{
     CLEANUP(chain_graph_deinit) struct chain_graph graph = {0};
-    const bool is_new = stamp_wall_ms(retry->stamp) + CLAIM_MS > schedule->self->wall_ms;
     chain_graph_add(&graph, job);
     chain_graph_add_earlier(&graph, schedule->jobs);
     for (size_t i = 1; i < graph.count; i++)
         if (graph.jobs[i]->spec.is_serial_chain && chain_graph_may_join(schedule->jobs, job, graph.jobs[i]))
-            inquiry_open_chain(schedule->self, graph.jobs[i]->name, retry->root, is_new ? CLAIM_MS : 0);
+            chain_graph_add(ret, graph.jobs[i]);
 }
 
-void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
+// The retry of a later step reopens a chain run, which makes the first job of a serial chain busy again.
+static void hold_serial_chains(struct schedule *schedule, const struct job *job,
+                               const struct table_run_request *retry, struct pass *pass)
+{
+    enum { CLAIM_MS = 3000 }; // until then, the history may not show the retry
+    struct self *self = schedule->self;
+    const struct node_id signer = table_record_signer(retry->record);
+    const uint64_t delay_ms = stamp_wall_ms(retry->body.stamp) + CLAIM_MS > self->wall_ms ? CLAIM_MS : 0;
+    if (!pass->has_heads)
+        find_serial_heads(schedule, job, &pass->serial_heads);
+    pass->has_heads = true;
+    for (size_t i = 0; i < pass->serial_heads.count && inquiry_admit(self, &pass->examined, &signer); i++)
+        inquiry_charge(self,
+                       inquiry_open_chain(self, pass->serial_heads.jobs[i]->name, retry->body.root, delay_ms),
+                       &signer);
+}
+
+// Returns true if the request waits for the end of a quarantine. Those about a job that runs here do not, so
+// that it can be cancelled.
+static bool is_quarantined(const struct self *self, const struct job *job, const struct node_id *signer)
+{
+    const struct quarantine_held_key *held = quarantine_find_held(&self->quarantine, signer);
+    return held && job && !job->run_count && (held->is_blamed || job->spec.is_key_quarantined);
+}
+
+static void execute(struct schedule *schedule, const struct table_run_request *row, struct pass *pass)
 {
     const struct run_request *request = &row->body;
+    const struct node_id signer = table_record_signer(row->record);
     char name[NAME_JOB_SIZE];
     name_join_job(request->namespace_name, request->name, name);
     struct job *job = jobs_find(schedule->jobs, name);
-    if (job && job->spec.is_key_quarantined && !job->run_count) // a run here can still be cancelled
+    if (is_quarantined(schedule->self, job, &signer))
         return;
+    CLEANUP(quarantine_leave)
+    __attribute__((unused)) struct quarantine_scope scope =
+        quarantine_enter_request(&schedule->self->quarantine, &schedule->self->authority, &signer);
     if (job && request->tasks.kind)
         task_changes_on_request(schedule, job);
     if (!schedule->self->is_ready || table_run_request_is_denied(row))
@@ -364,7 +401,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     if (is_run_of(job, request) && run_version_is_overtaken(schedule->jobs, job, request))
         record_overtaken(schedule, job, row);
     if (is_run_of(job, request) && run_request_is_retry(request))
-        hold_serial_chains(schedule, job, request);
+        hold_serial_chains(schedule, job, row, pass);
     if (!concerns(schedule, job, request))
         return;
     if (request->action == RUN_REQUEST_CANCEL)
@@ -373,13 +410,20 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
         list_request(schedule, job, row);
 }
 
+void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
+{
+    CLEANUP(pass_deinit) struct pass pass = {0};
+    execute(schedule, row, &pass);
+}
+
 void manual_runs_resume(struct schedule *schedule, struct job *job)
 {
+    CLEANUP(pass_deinit) struct pass pass = {0};
     for (size_t i = 0; i < job->attempts.count; i++)
         job->attempts.items[i].is_backfill_checked = false;
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_RUN, row));)
-        manual_runs_execute(schedule, row);
+        execute(schedule, row, &pass);
 }
 
 void manual_runs_continue_backfills(struct schedule *schedule, struct job *job)
