@@ -2,7 +2,6 @@
 import fleet
 import fleet_case
 import needs
-import suite
 import test_quarantine as records
 
 HOUR_MS = 3600 * 1000
@@ -106,7 +105,6 @@ class KeyQuarantine(fleet_case.FleetCase):
         self.one.add("late/job", *late, "--", "true")
         self.one.run("run", "late/job", "--wait", *late)
 
-    @suite.slow  # waits three times for the watchdog
     def test_revocation_ends_a_hang_that_no_record_explains(self):
         self.one.add("other/listener", "--event", "other/go", *self.other, "--", "true")
         self.crash_without_a_mark("spin")
