@@ -316,7 +316,8 @@ class Gate(fleet_case.FleetCase):
         name = "ab" * 16
         self.fleet.node("worker").run("join", "-", "--name", name, stdin=self.node.run("invite", "--worker", "--label", "site=a").stdout)
         self.assertIn("add --workers", self.node.run("exec", "-n", "--where", "site=a", *fleet.USER, "--", "true", status=4).stderr)
-        self.node.run("exec", "--dry-run", "--node", "ab*", *fleet.USER, "--", "true")
+        self.assertIn("add --workers", self.node.run("exec", "-n", "--node", "ab*", *fleet.USER, "--", "true", status=4).stderr)
+        self.node.run("exec", "--dry-run", "--node", "ab*", "--workers", *fleet.USER, "--", "true")
         self.node.run("expel", name, status=4)  # it has the form of an id
 
     def refused_name(self, *command):
