@@ -1,11 +1,10 @@
 # test_hidden_changes.py - neither a dishonest agent nor padding hides from the user what a signature or backup holds.
 import os
 import pathlib
-import pty
-import subprocess
 
 import fleet
 import fleet_case
+import terminal
 import test_sign_gate as gate
 
 
@@ -65,15 +64,9 @@ class Hidden(fleet_case.FleetCase):
 
     def last_lines(self, *command):
         """Returns the end of what the command prints to a terminal, up to its question."""
-        ours, theirs = pty.openpty()
-        with subprocess.Popen(self.node.command(*command), stdin=theirs, stderr=theirs, env=self.fleet.environment):
-            said = b""
-            while not said.endswith((b"[y/N] ", b"on the command line\r\n")):
-                said += os.read(ours, 4096)
-            os.write(ours, b"n\n")
-        os.close(ours)
-        os.close(theirs)
-        return " ".join(said.decode().splitlines()[-5:])
+        with terminal.Terminal(self.node, *command) as running:
+            running.next_question()
+        return " ".join(running.shown.decode().splitlines()[-5:])
 
     def test_padding_hides_no_warning(self):
         bob = "--operator", self.node.operator("bob")

@@ -1,12 +1,10 @@
 # test_other_keys.py - what the jobs of another key can do to the owner's commands.
-import os
-import pty
-import subprocess
 
 import control
 import fleet
 import fleet_case
 import suite
+import terminal
 
 
 class OtherKeys(fleet_case.FleetCase):
@@ -54,15 +52,10 @@ class OtherKeys(fleet_case.FleetCase):
     def test_adopting_asks_only_after_the_revocation(self):
         node = self.fleet.first_node()
         node.add("lab/job", "--operator", node.operator("guest", "--namespace", "lab"), "--event", "main/go", "--", "true")
-        keyboard, terminal = pty.openpty()
-        with subprocess.Popen(node.command("key", "revoke", "guest", "--adopt"), stdin=terminal, stdout=terminal, stderr=terminal,
-                              env=self.fleet.environment):
-            try:
-                fleet.wait_until(lambda: "revoked" in [row["state"] for row in node.ask("key", "list")], 30, "the key is revoked")
-            finally:
-                os.write(keyboard, b"n\nn\n")
-        for descriptor in keyboard, terminal:
-            os.close(descriptor)
+        with terminal.Terminal(node, "key", "revoke", "guest", "--adopt") as command:
+            self.assertTrue(command.next_question(), command.shown)
+            self.assertIn("revoked", [row["state"] for row in node.ask("key", "list")])
+            command.answer(b"n")
 
     def test_deleted_secrets_are_read_only_by_name(self):
         node, replies = self.fleet.first_node(), []

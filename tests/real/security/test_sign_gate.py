@@ -2,9 +2,7 @@
 import contextlib
 import os
 import pathlib
-import pty
 import re
-import select
 import shutil
 import signal
 import subprocess
@@ -15,6 +13,7 @@ import fleet_case
 import store_files
 import needs
 import network
+import terminal
 
 
 class Gate(fleet_case.FleetCase):
@@ -31,15 +30,9 @@ class Gate(fleet_case.FleetCase):
         return re.search(r"--accept [0-9a-f]{32,}", said)[0].split()
 
     def answer(self, word, *command):
-        ours, theirs = pty.openpty()
-        with subprocess.Popen(self.node.command(*command), stdin=theirs, stdout=theirs, stderr=theirs, env=self.fleet.environment) as child:
-            os.close(theirs)
-            said = b""
-            while b"[y/N]" not in said:
-                said += os.read(ours, 4096)
-            os.write(ours, word + b"\n")
-        os.close(ours)
-        return child.returncode
+        with terminal.Terminal(self.node, *command) as running:
+            running.next_question()
+            return running.answer(word)
 
     def hide(self, *commands):
         """Runs the commands, and puts the agent back to its state before them."""
@@ -217,20 +210,13 @@ class Gate(fleet_case.FleetCase):
         self.hide("set job --note later")
         node.run("drain")  # a running task would take seconds to stop
         node.run("--operator", key, "submit", *fleet.USER, "--each-line", "-", "--shell", "sleep 600", stdin="marker\n")
-        keyboard, terminal = pty.openpty()
-        self.addCleanup(os.close, keyboard)
-        self.addCleanup(os.close, terminal)
-        with subprocess.Popen([fleet.BINARY, "--dir", node.directory, "key", "revoke", "bob", "--adopt"], stdin=terminal,
-                              stdout=terminal, stderr=terminal, env=self.fleet.environment) as command:
-            said = b""
-            while b"[y/N]" not in said and select.select([keyboard], [], [], 60)[0]:
-                said += os.read(keyboard, 65536)
-            keys = node.run("key", "list").stdout
-            os.write(keyboard, b"n\n")
-        self.assertRegex(keys, "bob .* revoked")
-        self.assertIn(b"planted", said)
-        self.assertIn(b"marker", os.read(keyboard, 65536))
-        self.assertEqual(command.returncode, fleet.FAILED)
+        with terminal.Terminal(node, "key", "revoke", "bob", "--adopt") as command:
+            command.next_question()
+            self.assertRegex(node.run("key", "list").stdout, "bob .* revoked")
+            self.assertIn(b"planted", command.shown)
+            asked = len(command.shown)
+            self.assertEqual(command.answer(b"n"), fleet.FAILED)
+        self.assertIn(b"marker", command.shown[asked:])
         self.assertEqual([node.ask("show", job)["definition"]["by"] == "bob" for job in ("job", "other")], [True, False])
 
     def test_version_number_that_two_keys_have_used(self):
