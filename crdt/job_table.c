@@ -27,13 +27,14 @@ struct request_key {
     const char *namespace_name, *name;
     enum run_request_action action;
     int64_t not_after_ms;
+    uint64_t stamp;
     struct record_id id;
 };
 
 static struct request_key key_of(const struct table_run_request *request)
 {
-    return (struct request_key){request->body.namespace_name, request->body.name, request->body.action,
-                                request->body.not_after_ms, request->record->id};
+    return (struct request_key){request->body.namespace_name, request->body.name,  request->body.action,
+                                request->body.not_after_ms,   request->body.stamp, request->record->id};
 }
 
 static const struct table_run_request *request_of(const struct tree_node *by_job)
@@ -49,10 +50,13 @@ static int compare_job_action(const struct tree_node *node, const struct request
     return order ? order : (int)body->action - (int)key->action;
 }
 
-static int compare_request_by_job(const struct tree_node *node, const void *key)
+static int compare_request_by_job(const struct tree_node *node, const void *context)
 {
-    const int order = compare_job_action(node, key);
-    return order ? order : compare_request(&request_of(node)->by_id, &((const struct request_key *)key)->id);
+    const struct table_run_request *request = request_of(node);
+    const struct request_key *key = context;
+    int order = compare_job_action(node, key);
+    order = order ? order : (request->body.stamp > key->stamp) - (request->body.stamp < key->stamp);
+    return order ? order : compare_request(&request->by_id, &key->id);
 }
 
 const struct table_run_request *table_next_request_of(const struct table *table, const char *job,

@@ -154,7 +154,8 @@ const struct table_record *table_find_record(const struct table *table, const st
 // lost permission. Pass NULL to get the first.
 const struct table_run_request *table_next_run_request(const struct table *table,
                                                        const struct table_run_request *last);
-// Like table_next_run_request(), for the requests with one action about one job ("namespace/name").
+// Like table_next_run_request(), for the requests with one action about one job ("namespace/name"), oldest
+// first.
 const struct table_run_request *table_next_request_of(const struct table *table, const char *job,
                                                       enum run_request_action action,
                                                       const struct table_run_request *last);

@@ -14,7 +14,10 @@
 
 #define MODULE backlog
 
-enum { RETRY_MS = 1000 }; // pause after a failed read
+enum {
+    RETRY_MS = 1000,              // pause after a failed read
+    INTAKE_COUNT = BOUND(512, 4), // rows of a lane in memory between two flushes, which one step must decide
+};
 
 static int compare_rows(const struct backlog_row *a, const struct backlog_row *b)
 {
@@ -191,8 +194,9 @@ void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row 
     row.last_ms = MAX_OF(row.last_ms, row.expires_ms);
     if (backlog_share_refuses(backlogs, job, &row))
         return;
-    if (may_be_on_disk_only(backlogs->jobs->self, job, &row)) {
-        // Only the store knows whether it has run, and then does not add the row
+    const struct backlog_lane *lane = backlog_find_lane(job, &row);
+    if ((lane && lane->count >= INTAKE_COUNT) || may_be_on_disk_only(backlogs->jobs->self, job, &row)) {
+        // The row returns a page at a time, unless the store knows that it has run
         CLEANUP(buffer_deinit) struct buffer encoded = {0};
         backlog_row_encode(job->name, &row, &encoded);
         write_row(backlogs, EFFECT_WRITE_BACKLOG, &encoded);

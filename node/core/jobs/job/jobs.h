@@ -235,7 +235,8 @@ struct job_events {
     uint64_t unowed_tag;    // of the ranking for which it has counted that
     uint64_t missed_ms;     // monotonic time at which a result from this node's absence last arrived, or 0
     bool awaits_boot;       // a boot trigger has not fired yet for this boot of the machine
-    bool awaits_backfills;  // backfill_complete() has put some off
+    uint8_t request_pass_count;    // passes over the job's run requests that have not ended: 0 to 2
+    struct record_id last_request; // where the first of these passes goes on, or zero
 };
 
 // State of the reports to alert channels.

@@ -30,6 +30,7 @@
 #include "node/core/scheduling/triggers/dead_path.h"
 #include "node/core/scheduling/triggers/dropped_causes.h"
 #include "node/core/scheduling/triggers/interval_fill_in.h"
+#include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/core/scheduling/triggers/triggers.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/rollout_batches.h"
@@ -96,7 +97,7 @@ static bool has_active_trigger(const struct job *job)
          state++)
         if (state->join || state->warning || (state->stream && state->stream->problem[0]))
             return true;
-    return job->events.awaits_boot || job->events.awaits_backfills || job->spec.has_alert_trigger;
+    return job->events.awaits_boot || job->events.request_pass_count || job->spec.has_alert_trigger;
 }
 
 // Returns for how long the job needs no housekeeping, unless jobs_wake() is called.
@@ -151,6 +152,7 @@ static void maintain_job(struct core *core, struct job *job)
     reconciler_review(&core->ingest, job);
     lower(&next_ms, dead_path_maintain(&core->schedule, job));
     keeper_review(&core->ledger.contents, job->name);
+    manual_runs_continue(&core->schedule, job);
     triggers_scan(&core->schedule, job);
     lower(&next_ms, dropped_maintain(&core->schedule, job));
     fill_in_plan(&core->schedule, job);

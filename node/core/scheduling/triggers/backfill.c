@@ -10,6 +10,7 @@
 #include "node/core/scheduling/backlog/backlog_review.h"
 #include "node/core/scheduling/scheduler/failover_recovery.h"
 #include "node/core/scheduling/scheduler/schedule.h"
+#include "node/core/scheduling/triggers/manual_runs.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_kind.h"
@@ -159,8 +160,7 @@ void backfill_complete(struct schedule *schedule, struct job *job, const struct 
     if (!first || first->is_backfill_checked)
         return;
     if (backfill_must_wait(schedule)) {
-        OWN(job, events).awaits_backfills = true;
-        jobs_wake(schedule->jobs, job);
+        manual_runs_resume_later(schedule, job);
         return;
     }
     first->is_backfill_checked = true;

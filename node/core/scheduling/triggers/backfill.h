@@ -29,7 +29,7 @@ struct reason backfill_begin(struct schedule *schedule, struct job *job,
 bool backfill_must_wait(const struct schedule *schedule);
 // Sees to the rest of a backfill that has begun. Its claims take several records, of which an owner that dies
 // may pass on only the first. The others are claimed under the same schedule, or else recorded as missed.
-// Does so once, until manual_runs_resume(). If it must wait, triggers_scan() calls it again.
+// Does so once, until manual_runs_resume(). If it must wait, manual_runs_continue() calls it again.
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
                        const struct run_request *request);
 // Records an unfinished backfill as missed after an edit has overtaken its request (job/run_version.h). One

@@ -416,24 +416,39 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     execute(schedule, row, &pass);
 }
 
-void manual_runs_resume(struct schedule *schedule, struct job *job)
+// A pass in progress goes on first, or frequent calls would keep it from reaching the newest requests.
+void manual_runs_resume_later(struct schedule *schedule, struct job *job)
 {
-    CLEANUP(pass_deinit) struct pass pass = {0};
-    for (size_t i = 0; i < job->attempts.count; i++)
-        job->attempts.items[i].is_backfill_checked = false;
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_RUN, row));)
-        execute(schedule, row, &pass);
+    OWN(job, events).request_pass_count = hash_is_zero(&job->events.last_request.hash) ? 1 : 2;
+    jobs_wake(schedule->jobs, job);
 }
 
-void manual_runs_continue_backfills(struct schedule *schedule, struct job *job)
+void manual_runs_resume(struct schedule *schedule, struct job *job)
 {
-    JOBS_WORK_ON(schedule->jobs, job);
-    OWN(job, events).awaits_backfills = false;
-    for (const struct table_run_request *row = NULL;
-         backlog_is_responsible(job) && !job->events.awaits_backfills &&
-         (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_RUN, row));)
-        if (row->body.from_ms && !table_run_request_is_denied(row) && concerns(schedule, job, &row->body) &&
-            is_runnable(schedule, job, &row->body))
-            backfill_complete(schedule, job, &row->record->id.hash, &row->body);
+    for (size_t i = 0; i < job->attempts.count; i++)
+        job->attempts.items[i].is_backfill_checked = false;
+    manual_runs_resume_later(schedule, job);
+    if (job->events.request_pass_count == 1)
+        manual_runs_continue(schedule, job);
+}
+
+void manual_runs_continue(struct schedule *schedule, struct job *job)
+{
+    enum { ATTEMPTS_PER_STEP = 1024 }; // a request may be compared with each attempt
+    if (!job->events.request_pass_count)
+        return;
+    CLEANUP(pass_deinit) struct pass pass = {0};
+    const struct table *table = &schedule->self->table;
+    const struct table_run_request *row = table_find_run_request(table, &job->events.last_request);
+    for (size_t count = 0;
+         backlog_is_responsible(job) && (row = table_next_request_of(table, job->name, RUN_REQUEST_RUN, row));
+         count++) {
+        if (count == MANUAL_RUNS_PAGE_COUNT)
+            return;
+        OWN(job, events).last_request = row->record->id;
+        schedule->self->effort.calendar_steps += 1 + job->attempts.count / ATTEMPTS_PER_STEP;
+        execute(schedule, row, &pass);
+    }
+    OWN(job, events).last_request = (struct record_id){};
+    OWN(job, events).request_pass_count--;
 }

@@ -15,11 +15,17 @@ struct schedule;
 struct self;
 struct table_run_request;
 
+enum { MANUAL_RUNS_PAGE_COUNT = BOUND(1024, 8) };
+
 // Executes the request if it applies to this node and has not expired.
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row);
-// Executes the job's run requests that were waiting for an owner.
+// Executes the job's run requests that were waiting for an owner, oldest first. A key can sign tens of
+// thousands, so one call takes at most MANUAL_RUNS_PAGE_COUNT, and housekeeping takes a further page each
+// second.
 void manual_runs_resume(struct schedule *schedule, struct job *job);
-void manual_runs_continue_backfills(struct schedule *schedule, struct job *job); // that this has put off
+void manual_runs_resume_later(struct schedule *schedule,
+                              struct job *job);                        // leaves every page to housekeeping
+void manual_runs_continue(struct schedule *schedule, struct job *job); // takes the next page, if there is one
 // Has the request recorded as cancelled if its job is deleted and it has no run.
 void manual_runs_record_deleted(struct schedule *schedule, const struct table_run_request *row);
 

@@ -49,8 +49,6 @@ static bool has_triggers(const struct schedule *schedule, const struct job *job)
 
 void triggers_scan(struct schedule *schedule, struct job *job)
 {
-    if (job->events.awaits_backfills)
-        manual_runs_continue_backfills(schedule, job);
     if (!has_triggers(schedule, job))
         return;
     JOBS_WORK_ON(schedule->jobs, job);

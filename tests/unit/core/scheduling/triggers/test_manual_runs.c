@@ -2,7 +2,6 @@
 // missed.
 #include "node/core/scheduling/triggers/backfill.h"
 #include "node/core/scheduling/triggers/manual_runs.h"
-#include "node/core/scheduling/triggers/triggers.h"
 #include "tests/unit/support/support_core.h"
 #include "tests/unit/support/support_force.h"
 
@@ -160,9 +159,33 @@ static void backfills_wait_while_the_calendar_work_is_used_up(void **state)
     manual_runs_resume(&core->schedule, job);
     assert_int_equal(job->attempts.count, 2);
     *steps = 0;
-    triggers_scan(&core->schedule, job);
+    manual_runs_continue(&core->schedule, job);
     assert_int_equal(job->attempts.count, 3);
-    assert_false(job->events.awaits_backfills);
+    assert_int_equal(job->events.request_pass_count, 0);
+}
+
+static void a_flood_is_listed_a_page_at_a_time_and_oldest_first(void **state)
+{
+    (void)state;
+    enum { COUNT = 2 * MANUAL_RUNS_PAGE_COUNT + 1 };
+    struct run_request request = request_of(RUN_REQUEST_RUN);
+    const uint64_t first_stamp = request.stamp;
+    for (size_t i = 0; i < COUNT; i++, request.stamp++) {
+        struct support_record record = {0};
+        record.id = support_sign_run_request(&core->keys.alice, &request, &record.envelope);
+        support_core_add_record(core, record);
+    }
+    manual_runs_resume(&core->schedule, job);
+    manual_runs_resume(&core->schedule, job); // neither takes a page nor begins anew
+    for (size_t page = 1; page <= 2; page++) {
+        const struct table_run_request *last = jobs_find_request(&core->jobs, &job->events.last_request.hash);
+        assert_int_equal(last->body.stamp - first_stamp + 1, page * MANUAL_RUNS_PAGE_COUNT);
+        manual_runs_continue(&core->schedule, job);
+    }
+    const struct backlog_lane *lane = &job->backlog->lanes[0];
+    assert_int_equal(lane->count + lane->aside.count, COUNT);
+    assert_in_range(lane->count, 1, MANUAL_RUNS_PAGE_COUNT / 2); // the others have gone to the disk
+    assert_int_equal(job->events.request_pass_count, 1);
 }
 
 static void oversized_backfill_is_not_started(void **state)
@@ -212,6 +235,7 @@ int main(void)
         TEST(expired_request_is_recorded_as_missed),
         TEST(backfill_runs_the_requested_due_times),
         TEST(backfills_wait_while_the_calendar_work_is_used_up),
+        TEST(a_flood_is_listed_a_page_at_a_time_and_oldest_first),
         TEST(oversized_backfill_is_not_started),
         TEST(cancel_ends_active_and_pending_runs),
     };
