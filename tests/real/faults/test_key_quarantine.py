@@ -1,4 +1,6 @@
 # test_key_quarantine.py - a restricted key that keeps crashing the network process is quarantined, and can be revoked.
+import os
+
 import fleet
 import fleet_case
 import needs
@@ -82,6 +84,43 @@ class KeyQuarantine(fleet_case.FleetCase):
 
     def submit(self, *key):
         self.one.run("submit", "--batch", "guest/batch", "--each-line", "-", *fleet.USER, *key, "--", "sleep", stdin="600\n0\n")
+
+    def test_a_task_can_be_cancelled_while_no_node_owns_its_batch(self):
+        self.restart_with(self.one, "")
+        self.one.wait_ready()
+        marker = self.fleet.path("stopped")
+        self.one.run("submit", "--batch", "guest/batch", "--each-line", "-", *fleet.USER, *self.guest, "--shell",
+                     f"trap 'touch {marker}; exit' TERM; touch {marker}.ready; sleep 600 & wait", stdin="1\n")
+        fleet.wait_until(lambda: os.path.exists(marker + ".ready"), 30, "the task runs")
+        for number in range(4):
+            self.one.add(f"guest/j{number}", "--every", "1h", *self.guest, "--", "true")
+        self.set_point(self.one, "compile guest/j abort")
+        self.one.kill_network_process()
+        self.expect(self.one, "key guest are quarantined on one")
+        self.one.run("cancel", "guest/batch:1")
+        fleet.wait_until(lambda: os.path.exists(marker), 30, "the task is stopped")
+
+    def test_definitions_that_crash_in_spite_of_it_are_not_read(self):
+        for number in range(8):  # one at a time, they would take 32 crashes
+            self.one.add(f"guest/j{number}", "--every", "1h", *self.guest, "--", "true")
+        self.restart_with(self.one, "update guest/j abort")
+        self.expect(self.one, "key guest are quarantined on one")
+        self.assertEqual(self.crash_count(), 4)
+        self.one.run("run", "other/job", "--wait", *self.other)
+        self.revoke_and_await_reload()
+        self.one.run("run", "own", "--wait")
+        self.assertEqual(self.crash_count(), 4)
+
+    def test_two_blamed_keys_count_as_all(self):
+        second = "--operator", self.one.operator("guest2", "--namespace", "guest2", *fleet.USER)
+        for number in range(8):
+            self.one.add(f"guest/j{number}", "--every", "1h", *self.guest, "--", "true")
+            self.one.add(f"guest2/j{number}", "--every", "1h", *second, "--", "true")
+        self.restart_with(self.one, "compile guest abort")
+        self.expect(self.one, "the jobs of all keys with limits are quarantined on one")
+        self.assertIn("its key is quarantined on one", self.one.run("show", "other/job").stdout)
+        self.revoke_and_await_reload()
+        self.one.run("run", "other/job", "--wait", *self.other)
 
     def test_a_request_about_the_owners_job_blames_its_signer(self):
         self.submit()

@@ -72,7 +72,7 @@ struct sim_inspect_job sim_inspect_job(const struct sim_node *node, const char *
     const struct job *job = get_job(node, name);
     struct sim_inspect_job facts = {
         .is_deleted = !job->row,
-        .is_quarantined = job->spec.is_quarantined,
+        .is_quarantined = job->spec.quarantine,
         .is_at_most_once = job->spec.is_at_most_once,
         .has_problem = job->problem != NULL,
         .has_warning =

@@ -15,6 +15,7 @@ enum { CRASH_COUNT_MIN = 2, NOT_LOADED_WEIGHT = 4 };
 // A key's window outlasts its quarantine, so that a relapse costs one crash. The other is short, because a
 // rare fault that no key causes must not stop all of them.
 enum { TERM_MS = HOUR_MS, KEY_WINDOW_MS = 2 * TERM_MS, UNMARKED_WINDOW_MS = 10 * MINUTE_MS };
+enum { CLOCK_SLACK_MS = MINUTE_MS }; // a term is measured by another clock than the ages of crashes
 static_assert((int)QUARANTINE_KEY_CRASH_COUNT > CRASH_COUNT_MIN, "the quarantine of one record comes first");
 
 static const struct node_id NO_KEY = {};
@@ -47,6 +48,7 @@ static void blame_key(struct quarantine *quarantine, const struct node_id *id, u
         key = APPEND(quarantine->keys, quarantine->key_count, quarantine->key_capacity);
         *key = (struct quarantine_key){.id = *id};
     }
+    key->has_crashed_in_term |= is_at_limit(key) && key->ages_ms[0] - age_ms < TERM_MS - CLOCK_SLACK_MS;
     memmove(&key->ages_ms[1], key->ages_ms, sizeof key->ages_ms - sizeof *key->ages_ms);
     key->ages_ms[0] = age_ms;
     key->crash_count++;
@@ -193,14 +195,21 @@ static bool counts_against(const struct quarantine *quarantine, const struct nod
 
 void quarantine_decide(struct quarantine *quarantine, const struct authority_log *log)
 {
+    size_t term_count = 0;
+    for (size_t i = 0; i < quarantine->key_count; i++)
+        if (quarantine_term_ms(quarantine, log, &quarantine->keys[i]))
+            quarantine->holds_all_keys |= ++term_count > 1 || node_id_is_zero(&quarantine->keys[i].id);
     quarantine->is_decided = true;
     for (size_t i = 0; i < log->operator_count; i++) {
         const struct authority_log_operator *operator_ = &log->operators[i];
-        const bool is_blamed = counts_against(quarantine, &operator_->id, operator_);
-        if ((is_blamed || counts_against(quarantine, &NO_KEY, operator_)) &&
-            quarantine_applies_to(log, &operator_->id))
+        const bool is_blamed = counts_against(quarantine, &operator_->id, operator_),
+                   is_suspected = operator_->is_revoked ? counts_against(quarantine, &NO_KEY, operator_)
+                                                        : quarantine->holds_all_keys;
+        if ((is_blamed || is_suspected) && quarantine_applies_to(log, &operator_->id))
             *APPEND(quarantine->held, quarantine->held_count, quarantine->held_capacity) =
-                (struct quarantine_held_key){operator_->id, is_blamed};
+                (struct quarantine_held_key){operator_->id, is_blamed,
+                                             is_blamed &&
+                                                 find_key(quarantine, &operator_->id)->has_crashed_in_term};
     }
 }
 

@@ -14,10 +14,14 @@
 // A hostile key has more records than a node has restarts to spare, and can spread its work so that no record
 // stands out. So crashes are also counted for the marked signer, and apart from those, if nothing was marked.
 // After 3 of one kind, that key if it is restricted, or else every restricted key, is quarantined for an
-// hour: this node never owns its jobs. The key's run requests wait too, and if it is blamed by name, even
-// those about other keys' jobs. All records are still loaded, stored and passed on. A change of keys begins a
-// new count of the unmarked crashes. A revoked key that such crashes have ever concerned stays quarantined,
-// because its records remain. requests/ingest/key_quarantine.h announces and lifts the quarantine.
+// hour: this node never owns its jobs. Two blamed keys count as all, because an alive record has room for
+// one. The key's run requests wait too, and if it is blamed by name, even those about other keys' jobs. After
+// a further crash in that hour, its definitions are not read either. All records are still loaded, stored and
+// passed on.
+//
+// A change of keys begins a new count of the unmarked crashes. A revoked key that such crashes have ever
+// concerned stays quarantined, because its records remain. requests/ingest/key_quarantine.h announces and
+// lifts the quarantine.
 #ifndef NODE_CORE_FLEET_STATE_QUARANTINE_H
 #define NODE_CORE_FLEET_STATE_QUARANTINE_H
 
@@ -31,6 +35,7 @@ struct table_record;
 enum { QUARANTINE_KEY_CRASH_COUNT = 3 };
 
 enum quarantine_phase { QUARANTINE_IN_JOB, QUARANTINE_IN_INGEST, QUARANTINE_IN_REQUEST };
+enum quarantine_cause : uint8_t { QUARANTINE_BY_NOTHING, QUARANTINE_BY_JOB, QUARANTINE_BY_KEY };
 enum quarantine_level { QUARANTINE_NONE, QUARANTINE_NOT_SCHEDULED, QUARANTINE_NOT_LOADED };
 
 struct quarantine_mark {
@@ -52,12 +57,14 @@ struct quarantine_key {
     struct node_id id;                            // zero for the crashes without a mark
     uint64_t ages_ms[QUARANTINE_KEY_CRASH_COUNT]; // of the latest crashes, newest first
     size_t crash_count;
-    bool has_reached_limit; // at any time
+    bool has_reached_limit;   // at any time
+    bool has_crashed_in_term; // its quarantine has not helped
 };
 
 struct quarantine_held_key {
     struct node_id id; // must be the first member
     bool is_blamed;    // by name
+    bool is_unread;    // its definitions stay in the job table, but become no jobs
 };
 
 struct quarantine_item {
@@ -74,6 +81,7 @@ struct quarantine { // a zeroed struct is empty
     size_t count, capacity;
     uint64_t authority_number;   // of the last change of a key that this process has loaded from disk
     uint64_t crashed_number;     // the same at the counted crashes without a mark
+    bool holds_all_keys;         // that are restricted and valid
     bool is_decided;             // quarantine_decide() has been called
     struct quarantine_key *keys; // owned
     size_t key_count, key_capacity;

@@ -179,12 +179,11 @@ struct job_spec {
     bool is_service; // `restart: always` (services.h)
     bool takes_upstream_files;
     bool has_each;
-    bool is_denied;          // must not run: the signer lacks permission, or a feature is unsupported
-    bool is_invalid;         // denied and not compiled (ledger/definition_validator.h)
-    bool is_quarantined;     // not compiled or scheduled on this node (state/quarantine.h)
-    bool is_key_quarantined; // likewise, and no work is derived for it
-    bool is_signer_expired;  // the signer's key is outside its validity period
-    bool is_over_share;      // too much of its history cannot be pruned (causes/pinned_share.h)
+    bool is_denied;  // must not run: the signer lacks permission, or a feature is unsupported
+    bool is_invalid; // denied and not compiled (ledger/definition_validator.h)
+    enum quarantine_cause quarantine; // if there is one, the job is not compiled or scheduled on this node
+    bool is_signer_expired;           // the signer's key is outside its validity period
+    bool is_over_share;               // too much of its history cannot be pruned (causes/pinned_share.h)
 };
 
 // Claimed attempts that have not started.
@@ -469,10 +468,12 @@ const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
 // Returns a feature that the job needs and the node has not announced, or NULL if there is none.
 const char *jobs_find_missing_feature(const struct fleet *fleet, const struct definition *definition,
                                       const struct node_id *node);
-// Returns true if a node that announces `features`, which may be NULL, has quarantined the job or its key.
-bool jobs_is_quarantined_by(const struct fleet *fleet, const struct job *job,
-                            const struct features *features);
-// Likewise, but returns the reason, or an empty one.
+// Returns why a node that announces `features`, which may be NULL, has quarantined the job.
+enum quarantine_cause jobs_quarantine_on(const struct fleet *fleet, const struct job *job,
+                                         const struct features *features);
+// Returns true if the requests of `signer` about the job wait for the end of a quarantine on this node.
+bool jobs_holds_requests(const struct jobs *jobs, const struct job *job, const struct node_id *signer);
+// Returns the reason why `node` has quarantined the job, or an empty one.
 struct reason jobs_explain_quarantine(const struct jobs *jobs, const struct job *job,
                                       const struct node_id *node);
 // Returns the finding that `node` has quarantined `key`, or all restricted keys if that is zero.

@@ -59,7 +59,7 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
 {
     if (!node->can_store)
         return CLASS_NO_DISK;
-    if (jobs_is_quarantined_by(reach->fleet, job, node->features))
+    if (jobs_quarantine_on(reach->fleet, job, node->features))
         return CLASS_QUARANTINED;
     if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
         return CLASS_NO_ZONE;

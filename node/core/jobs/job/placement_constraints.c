@@ -46,22 +46,31 @@ static bool announces_key(const struct authority_log *log, const struct features
            quarantine_applies_to(log, key);
 }
 
-bool jobs_is_quarantined_by(const struct fleet *fleet, const struct job *job, const struct features *features)
+enum quarantine_cause jobs_quarantine_on(const struct fleet *fleet, const struct job *job,
+                                         const struct features *features)
 {
-    return jobs_announces_quarantine(features, job->spec.definition_id.b) ||
-           announces_key(&fleet->self->authority, features, &job->spec.signer);
+    if (jobs_announces_quarantine(features, job->spec.definition_id.b))
+        return QUARANTINE_BY_JOB;
+    return announces_key(&fleet->self->authority, features, &job->spec.signer) ? QUARANTINE_BY_KEY
+                                                                               : QUARANTINE_BY_NOTHING;
+}
+
+// Those about a job that runs here do not wait, so that it can be cancelled.
+bool jobs_holds_requests(const struct jobs *jobs, const struct job *job, const struct node_id *signer)
+{
+    const struct quarantine_held_key *held = quarantine_find_held(&jobs->self->quarantine, signer);
+    return held && !job->run_count && (held->is_blamed || job->spec.quarantine == QUARANTINE_BY_KEY);
 }
 
 struct reason jobs_explain_quarantine(const struct jobs *jobs, const struct job *job,
                                       const struct node_id *node)
 {
-    const struct features *features = fleet_features(jobs->fleet, node);
+    const enum quarantine_cause cause =
+        jobs_quarantine_on(jobs->fleet, job, fleet_features(jobs->fleet, node));
     const char *name = fleet_node_name(jobs->fleet, node);
-    if (jobs_announces_quarantine(features, job->spec.definition_id.b))
+    if (cause == QUARANTINE_BY_JOB)
         return reason_make(REASON_JOB_QUARANTINED, name, job->name);
-    return announces_key(&jobs->self->authority, features, &job->spec.signer)
-               ? reason_make(REASON_SIGNER_QUARANTINED, name)
-               : (struct reason){0};
+    return cause ? reason_make(REASON_SIGNER_QUARANTINED, name) : (struct reason){0};
 }
 
 struct reason jobs_explain_key_quarantine(const struct jobs *jobs, const struct node_id *node,

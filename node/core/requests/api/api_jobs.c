@@ -200,7 +200,7 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
     const struct reason blackout = blackout_explain(job, api->self->wall_ms);
     set_brief(api, job, false);
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    if (!job->spec.is_quarantined)
+    if (!job->spec.quarantine)
         describe_job(api, job, &when, &where);
     out->paused = state.is_paused;
     out->running = job->run_count > 0;

@@ -108,7 +108,7 @@ struct control_rollout rollout_reply_build(const struct schedule *schedule, cons
     const struct job_rollout *rollout =
         job->rollout && lists_nodes ? rollout_refresh(schedule->jobs, jobs_find(schedule->jobs, job->name))
                                     : job->rollout;
-    if (!rollout || job->spec.is_quarantined)
+    if (!rollout || job->spec.quarantine)
         return (struct control_rollout){0};
     struct control_rollout reply = {.is_proven = rollout->record.is_proven,
                                     .is_own_only = fleet_is_worker(schedule->fleet, &schedule->self->id),

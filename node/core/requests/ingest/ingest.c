@@ -134,18 +134,21 @@ static struct record_id ingest_id(const struct ingest *ingest, const struct enve
     return envelope_id(envelope, &ingest->self->fleet, key);
 }
 
+void ingest_reload(struct ingest *ingest, enum effect_level level, const char *cause)
+{
+    outbox_notice(&ingest->self->outbox, level, "%s; reloading all records", cause);
+    ledger_flush(ingest->runs);
+    outbox_restart(&ingest->self->outbox);
+}
+
 enum { RELOAD_DELAY_MS = 3000 }; // leaves time to answer the operator and to pass the checkpoint on
 
 // Restarts the process after entries or node records were taken back. Every module treats revocations and
 // expulsions as final, and the records that they had barred are only on disk.
 static void reload(void *context, struct timeout *timer)
 {
-    struct ingest *ingest = context;
     (void)timer;
-    outbox_notice(&ingest->self->outbox, EFFECT_WARNING,
-                  "a root key has undone changes of keys or nodes; reloading all records");
-    ledger_flush(ingest->runs);
-    outbox_restart(&ingest->self->outbox);
+    ingest_reload(context, EFFECT_WARNING, "a root key has undone changes of keys or nodes");
 }
 
 // Counts the expulsions, and the demotions of peers.

@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_REQUESTS_INGEST_INGEST_H
 #define NODE_CORE_REQUESTS_INGEST_INGEST_H
 
+#include "node/core/effect.h"
 #include "node/core/fleet/state/ingest_outcome.h"
 #include "node/core/jobs/job/jobs.h"
 #include "node/core/requests/ingest/audit_queue.h"
@@ -49,6 +50,8 @@ int ingest_record(struct ingest *ingest, struct bytes envelope, enum ingest_orig
 // Updates the in-memory jobs and run requests to match the job table, and deletes from disk the records that
 // the table has dropped. Call after ingesting a batch of records.
 void ingest_apply_changes(struct ingest *ingest);
+// Restarts the network process, which loads all records again, and logs `cause`.
+void ingest_reload(struct ingest *ingest, enum effect_level level, const char *cause);
 void ingest_drop_record(struct ingest *ingest, const struct hash *id, uint64_t stamp); // from the disk
 // Retries records that were waiting for a missing dependency (transport/table_sync.h), then calls
 // ingest_apply_changes.

@@ -80,7 +80,7 @@ static void deny(struct job *job, const char *cause)
 static void report_quarantine(struct ingest *ingest, struct job *job)
 {
     const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
-    if (job->spec.is_key_quarantined) { // announced as a whole
+    if (job->spec.quarantine == QUARANTINE_BY_KEY) { // announced as a whole
         jobs_set_problem(job, reason_make(REASON_SIGNER_QUARANTINED, node).packed);
         return;
     }
@@ -111,7 +111,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         jobs_clear_trigger(&job->triggers[i]);
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
-    if (job->spec.is_quarantined) {
+    if (job->spec.quarantine) {
         for (size_t i = 0; zone && i < job->trigger_count; i++)
             (void)jobs_compile_join(definition, &job->triggers[i], zone, &(struct trigger_error){0});
         report_quarantine(ingest, job);
@@ -403,7 +403,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     if (is_new_schedule)
         begin_schedule(ingest, job, definition, kept);
     // A job that was not allowed to run is compiled again, because the reason may no longer apply
-    if (is_new || job->spec.is_denied || job->spec.is_quarantined || !table_job_is_runnable(row))
+    if (is_new || job->spec.is_denied || job->spec.quarantine || !table_job_is_runnable(row))
         compile_all(ingest, job);
     check_runnable(ingest, job);
     rollouts_on_job(ingest->schedule, job);
@@ -450,10 +450,31 @@ static void end_schedule(struct ingest *ingest, struct job *job, struct table_jo
         manual_runs_record_deleted(ingest->schedule, request);
 }
 
+static const struct quarantine_held_key *find_held_signer(const struct self *self,
+                                                          const struct table_record *record)
+{
+    const struct node_id signer = table_record_signer(record);
+    return quarantine_find_held(&self->quarantine, &signer);
+}
+
+static enum quarantine_cause find_quarantine(const struct self *self, const char *job,
+                                             const struct table_record *active)
+{
+    if (find_held_signer(self, active))
+        return QUARANTINE_BY_KEY;
+    return quarantine_holds_job(&self->quarantine, &self->table, job, &active->id.hash)
+               ? QUARANTINE_BY_JOB
+               : QUARANTINE_BY_NOTHING;
+}
+
 void jobs_update(struct ingest *ingest, struct table_job *row)
 {
     char name[NAME_JOB_SIZE];
     table_job_get_name(row, name);
+    const struct quarantine_held_key *held = row->active ? find_held_signer(ingest->self, row->active) : NULL;
+    const struct job *known = jobs_find(ingest->jobs, name);
+    if (held && held->is_unread && !(known && known->row)) // a job that exists must follow its row
+        return;
     JOBS_WORK_ON(ingest->jobs, (&(struct job){.name = name, .row = row})); // the real job may not exist yet
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "update");
     if (!transient_is_job(name))
@@ -482,11 +503,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         jobs_free_if_deleted(ingest->jobs, job);
         return;
     }
-    const struct node_id signer = table_record_signer(row->active);
-    OWN(job, spec).is_key_quarantined = quarantine_find_held(&ingest->self->quarantine, &signer);
-    OWN(job, spec).is_quarantined =
-        job->spec.is_key_quarantined ||
-        quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
+    OWN(job, spec).quarantine = find_quarantine(ingest->self, name, row->active);
     apply_definition(ingest, job, row);
     task_changes_apply(ingest->schedule, job);
     orphans_on_job(ingest->schedule, job);

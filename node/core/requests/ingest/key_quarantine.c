@@ -6,19 +6,14 @@
 #include "node/core/fleet/transport/net.h"
 #include "node/core/jobs/job/event_log.h"
 #include "node/core/jobs/job/jobs.h"
-#include "node/core/jobs/run/ledger_flush.h"
 #include "node/core/requests/ingest/ingest.h"
 
 enum { LIFT_DELAY_MS = 5000 }; // leaves time to answer the operator and to pass the change of keys on
 
 static void lift(void *context, struct timeout *timer)
 {
-    struct ingest *ingest = context;
     (void)timer;
-    outbox_notice(&ingest->self->outbox, EFFECT_INFO,
-                  "reviewing the quarantine of keys; reloading all records");
-    ledger_flush(ingest->runs);
-    outbox_restart(&ingest->self->outbox);
+    ingest_reload(context, EFFECT_INFO, "reviewing the quarantine of keys");
 }
 
 void key_quarantine_begin(struct ingest *ingest)
@@ -27,6 +22,8 @@ void key_quarantine_begin(struct ingest *ingest)
     if (self->quarantine.is_decided)
         return;
     quarantine_decide(&self->quarantine, &self->authority);
+    if (self->quarantine.holds_all_keys) // first, because the names may not fit
+        jobs_announce_quarantine(ingest->jobs, (struct node_id){}.b);
     for (size_t i = 0; i < self->quarantine.key_count; i++) {
         const struct quarantine_key *key = &self->quarantine.keys[i];
         const uint64_t term_ms = quarantine_term_ms(&self->quarantine, &self->authority, key);

@@ -191,7 +191,8 @@ static void examine_request(struct pass *pass, const struct table_run_request *r
         manual_runs_record_deleted(ingest->schedule, row);
     if (!job || !job->row || request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row))
         return;
-    if (job->spec.is_key_quarantined) {
+    const struct node_id signer = table_record_signer(row->record);
+    if (job->spec.quarantine == QUARANTINE_BY_KEY || jobs_holds_requests(ingest->jobs, job, &signer)) {
         count_unrecorded(pass, job);
         return;
     }
@@ -240,9 +241,9 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
     const struct ingest *ingest = pass->ingest;
     const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id),
                is_late = is_unseen(ingest, event->expires_ms);
-    if (job && job->row && job->spec.is_key_quarantined)
+    if (job && job->row && job->spec.quarantine == QUARANTINE_BY_KEY)
         count_unrecorded(pass, job);
-    if (!job || !job->row || job->spec.is_key_quarantined || !(job->spec.is_per_node || is_late))
+    if (!job || !job->row || job->spec.quarantine == QUARANTINE_BY_KEY || !(job->spec.is_per_node || is_late))
         return;
     JOBS_WORK_ON(ingest->jobs, job);
     struct expired cause = {

@@ -123,7 +123,7 @@ static bool must_yield(const struct takeovers *takeovers, const struct job *job)
 static void update_owner(struct takeovers *takeovers, struct job *job)
 {
     JOBS_WORK_ON(takeovers->jobs, job);
-    if (job->spec.is_key_quarantined) { // for this job, the node is as if offline
+    if (job->spec.quarantine == QUARANTINE_BY_KEY) { // for this job, the node is as if offline
         OWN(&job->ranking, records_skips) = false;
         if (job->ownership.role != OWNER_STATE_NONE)
             takeover_drop(takeovers, job);

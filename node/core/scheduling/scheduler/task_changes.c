@@ -8,6 +8,7 @@
 #include "crdt/scope_match.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/job/jobs.h"
+#include "node/core/jobs/run/local_runs.h"
 #include "node/core/scheduling/scheduler/schedule.h"
 
 #define MODULE task_changes
@@ -87,6 +88,18 @@ static void apply(const struct task_change *change, struct jobs_task_state state
     }
 }
 
+// The owner stops these tasks too, but a chunk may have none.
+static void stop_cancelled(struct runs *runs, const struct job *job)
+{
+    for (size_t i = 0; job->run_count && i < runs->count; i++) {
+        const struct run *run = runs->items[i];
+        const size_t place = spread_task_of(&run->key.target).number;
+        if (place && !run->is_cancelled && run->incarnation == job->incarnation &&
+            strcmp(run->job, job->name) == 0 && jobs_task_state(job, place).is_cancelled)
+            runs_cancel(runs, job->name, &run->id, 0);
+    }
+}
+
 void task_changes_apply(struct schedule *schedule, struct job *job)
 {
     struct changes changes = {.until_ms = schedule->self->wall_ms + REVIEW_MS};
@@ -112,6 +125,7 @@ void task_changes_apply(struct schedule *schedule, struct job *job)
     OWN(job, task_states) = base_copy(states, sizeof states);
     if (!schedule->self->is_ready)
         return;
+    stop_cancelled(schedule->runs, job);
     // The tasks enter the queue again with their new priority, unless they are held.
     jobs_leave_queue_all(schedule->jobs, job);
     task_backlog_invalidate(schedule, job);

@@ -373,14 +373,6 @@ static void hold_serial_chains(struct schedule *schedule, const struct job *job,
                        &signer);
 }
 
-// Returns true if the request waits for the end of a quarantine. Those about a job that runs here do not, so
-// that it can be cancelled.
-static bool is_quarantined(const struct self *self, const struct job *job, const struct node_id *signer)
-{
-    const struct quarantine_held_key *held = quarantine_find_held(&self->quarantine, signer);
-    return held && job && !job->run_count && (held->is_blamed || job->spec.is_key_quarantined);
-}
-
 static void execute(struct schedule *schedule, const struct table_run_request *row, struct pass *pass)
 {
     const struct run_request *request = &row->body;
@@ -388,7 +380,7 @@ static void execute(struct schedule *schedule, const struct table_run_request *r
     char name[NAME_JOB_SIZE];
     name_join_job(request->namespace_name, request->name, name);
     struct job *job = jobs_find(schedule->jobs, name);
-    if (is_quarantined(schedule->self, job, &signer))
+    if (job && jobs_holds_requests(schedule->jobs, job, &signer))
         return;
     CLEANUP(quarantine_leave)
     __attribute__((unused)) struct quarantine_scope scope =
