@@ -31,7 +31,9 @@ struct tally {
 struct lost_requests {
     struct request *items; // owned; NULL, or LOST_COUNT_MAX places and one for all UNLISTED requests
     struct tally reported;
-    uint64_t query; // of `reported`
+    uint64_t query;       // of `reported`
+    int64_t dismissal_ms; // wall time of the latest dismissal, or 0
+    uint64_t generation;  // of the job table when that was found
 };
 
 enum { UNLISTED = LOST_COUNT_MAX };
@@ -86,18 +88,27 @@ void lost_load(const struct jobs *jobs, const char *key, struct bytes value)
         outbox_write_meta(&jobs->self->outbox, key, (struct bytes){0});
 }
 
-// Returns the wall time up to which drops are dismissed or too old.
-static int64_t dismissed_ms(const struct jobs *jobs, const struct job *job)
+static int64_t find_dismissal_ms(const struct table *table, const char *job)
 {
-    int64_t until_ms = MAX_OF(jobs->self->wall_ms - LIMIT_EVENT_MS_MAX, 0);
+    int64_t at_ms = 0;
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&jobs->self->table, job->name, RUN_REQUEST_CANCEL, row));) {
+         (row = table_next_request_of(table, job, RUN_REQUEST_CANCEL, row));) {
         const struct run_request *request = &row->body;
         const bool is_of_all = !request->target_count && run_id_equal(&request->run, &(struct run_id){{0}});
         if ((is_of_all || request->dismisses_drops) && !table_run_request_is_denied(row))
-            until_ms = MAX_OF(until_ms, stamp_wall_ms(request->stamp));
+            at_ms = MAX_OF(at_ms, stamp_wall_ms(request->stamp));
     }
-    return until_ms;
+    return at_ms;
+}
+
+// Returns the wall time up to which drops are dismissed or too old. A key can sign thousands of cancellations
+// and cause as many drops, so the answer is kept until the job table changes.
+static int64_t dismissed_ms(const struct self *self, const char *job, struct lost_requests *lost)
+{
+    if (lost->generation != self->table.generation)
+        lost->dismissal_ms = find_dismissal_ms(&self->table, job);
+    lost->generation = self->table.generation;
+    return MAX_OF(self->wall_ms - LIMIT_EVENT_MS_MAX, lost->dismissal_ms);
 }
 
 static void add_unlisted(const struct jobs *jobs, struct job *job, int64_t at_ms)
@@ -109,7 +120,7 @@ static void add_unlisted(const struct jobs *jobs, struct job *job, int64_t at_ms
 // Lists the request in place of the oldest one that is not reported. Returns true if it is new and fits.
 static bool add(const struct jobs *jobs, struct job *job, struct request request)
 {
-    const int64_t until_ms = dismissed_ms(jobs, job);
+    const int64_t until_ms = dismissed_ms(jobs->self, job->name, ON_DEMAND(OWN(job, lost)));
     if (request.at_ms <= until_ms)
         return false;
     const struct request *items = get_items(job), *oldest = NULL;
@@ -323,7 +334,7 @@ struct reason lost_finding(struct jobs *jobs, const struct job *job, uint64_t qu
     struct tally tally = {0};
     if (!lost || !job->row)
         return (struct reason){0};
-    const int64_t until_ms = dismissed_ms(jobs, job);
+    const int64_t until_ms = dismissed_ms(jobs->self, job->name, job->lost);
     const bool is_current = lost->items && owner_is_replica(jobs, job); // others do not learn of a retry
     for (size_t i = 0; is_current && i <= UNLISTED; i++)
         if (!lost->items[i].is_settled && lost->items[i].at_ms > until_ms)
