@@ -63,6 +63,16 @@ class Recipients(fleet_case.FleetCase):
         said = " ".join(self.node.run("secret", "set", "TOKEN", "--all", stdin="new value").stderr.split())
         self.assertRegex(said, "no longer sealed to till.*--workers")
 
+    def test_workers_alone_keep_the_selection(self):
+        for name, site in ("till", "shop"), ("kiosk", "street"):
+            self.fleet.join(name, self.node, "--worker", "--label", f"site={site}", start=False)
+        self.node.run("label", self.node.name, "site=shop")
+        for name, action in ("A", "set"), ("B", "sync"):
+            self.node.run("secret", "set", name, "--where", "site=shop", stdin="old value")
+            said = self.node.run("secret", action, name, "--workers", "--yes", stdin="new value").stdout
+            self.assertIn("till", said)
+            self.assertNotIn("kiosk", said)
+
     def test_sync_does_not_endorse_a_selection(self):
         self.plant()
         errors = self.node.run("secret", "sync", "--yes", status=None).stderr

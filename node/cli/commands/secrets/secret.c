@@ -212,7 +212,7 @@ static int read_arguments(const struct subcommand *subcommand, struct secret_com
             return print_usage("`secret %s` has no option --%s; see `katydid help secret`", subcommand->name,
                                option);
     }
-    if (!name && secret_nodes_has_options(line))
+    if (!name && (secret_nodes_has_options(line) || command_line_has(line, "workers")))
         return print_usage(
             "nodes are chosen for one secret at a time; usage: katydid secret sync NAME --node NODE");
     if (name && !name_split_job(name, command->namespace_name, command->name))

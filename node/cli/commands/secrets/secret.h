@@ -36,10 +36,11 @@ struct secret_nodes { // the nodes that a selection matches
     uint8_t page_bits; // the secret is to have 2^page_bits pages
 };
 
+// Returns true if the user has chosen nodes with --node, --where or --all. --workers only modifies a choice.
 bool secret_nodes_has_options(const struct command_line *line);
-// Parses --node, --where, --all and --workers into `arena`. Without them, selects all peers.
+// Replaces `*chosen` with that choice, which is allocated in `arena`. Without one, only applies --workers.
 int secret_nodes_parse(const struct secret_command *command, struct arena *arena,
-                       struct secret_selection *ret_selection) WARN_UNUSED;
+                       struct secret_selection *chosen) WARN_UNUSED;
 // Finds the verified nodes that `secret` selects. Those that the signer of `before`, which may be NULL, has
 // not made recipients are new. Fails if there are none, or more than nodes of version 1.0 can handle.
 int secret_nodes_find(const struct secret_command *command, const struct secret *secret,

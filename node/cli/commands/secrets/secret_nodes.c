@@ -18,8 +18,7 @@ static const struct directory_node *next_node(const struct secret_command *comma
 
 bool secret_nodes_has_options(const struct command_line *line)
 {
-    return command_line_has(line, "node") || command_line_has(line, "where") ||
-           command_line_has(line, "all") || command_line_has(line, "workers");
+    return command_line_has(line, "node") || command_line_has(line, "where") || command_line_has(line, "all");
 }
 
 static int check_name(const struct secret_command *command, const char *name)
@@ -41,9 +40,13 @@ static int check_name(const struct secret_command *command, const char *name)
 }
 
 int secret_nodes_parse(const struct secret_command *command, struct arena *arena,
-                       struct secret_selection *ret_selection)
+                       struct secret_selection *chosen)
 {
     const struct command_line *line = command->line;
+    if (!secret_nodes_has_options(line)) {
+        chosen->has_workers |= command_line_has(line, "workers") && !chosen->node_count;
+        return COMMAND_DONE;
+    }
     struct secret_selection selection = {.has_workers = command_line_has(line, "workers")};
     if (command_line_has(line, "node") + command_line_has(line, "where") + command_line_has(line, "all") > 1)
         return print_usage("--node, --where and --all cannot be combined; choose one");
@@ -58,7 +61,7 @@ int secret_nodes_parse(const struct secret_command *command, struct arena *arena
         selection.has_workers = false; // a named worker needs no permission
     }
     selection.nodes = names;
-    *ret_selection = selection;
+    *chosen = selection;
     return COMMAND_DONE;
 }
 

@@ -254,8 +254,7 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
                              draft->name.text);
     if (is_inherited)
         draft->secret.selection = present->selection;
-    else
-        RETURN_IF_ERROR(secret_nodes_parse(command, &draft->arena, &draft->secret.selection));
+    RETURN_IF_ERROR(secret_nodes_parse(command, &draft->arena, &draft->secret.selection));
     RETURN_IF_ERROR(secret_nodes_find(command, &draft->secret, is_outdated ? NULL : trusted, &draft->nodes));
     RETURN_IF_ERROR(confirm_or_leave_out(command->line, draft, is_inherited, left_out));
     if (!draft->nodes.count)
@@ -361,12 +360,12 @@ static int sync_one(struct syncing *syncing, struct table_job *entry)
     draft_init(&draft, present->namespace_name, present->name, entry);
     draft.secret.selection = present->selection;
     draft.secret.value_stamp = present->value_stamp ? present->value_stamp : present->stamp;
-    if (has_options)
-        RETURN_IF_ERROR(secret_nodes_parse(command, &draft.arena, &draft.secret.selection));
+    RETURN_IF_ERROR(secret_nodes_parse(command, &draft.arena, &draft.secret.selection));
     RETURN_IF_ERROR(secret_nodes_find(command, &draft.secret, entry, &draft.nodes));
     json_auto_t *added = list_nodes(&draft.nodes, true);
     json_auto_t *removed = list_removed(&command->session, entry, &draft.nodes);
-    if (!has_options && !json_array_size(added) && !json_array_size(removed) && secret_is_complete(entry))
+    if (!has_options && draft.secret.selection.has_workers == present->selection.has_workers &&
+        !json_array_size(added) && !json_array_size(removed) && secret_is_complete(entry))
         return COMMAND_DONE;
     RETURN_IF_ERROR(open_value(&command->session, entry, present, &draft));
     const struct gate_origin origin = secrets_origin(&command->session, entry);
