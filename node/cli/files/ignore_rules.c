@@ -203,12 +203,14 @@ int ignore_read(struct ignore_rules *rules, int folder)
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");
 }
 
-// A third user's .git, as in /tmp, starts no checkout.
-static bool starts_checkout(int folder, uid_t owner)
+// Returns true if `name` marks the folder as the top of a project. A third user's, as in /tmp, does not.
+static bool starts_project(int folder, const char *name, uid_t owner)
 {
-    struct stat git;
-    return fstatat(folder, ".git", &git, AT_SYMLINK_NOFOLLOW) == 0 &&
-           (git.st_uid == owner || git.st_uid == geteuid());
+    const struct sudo_caller *caller = sudo_find_caller();
+    struct stat status;
+    return fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           (status.st_uid == owner || status.st_uid == geteuid() ||
+            (caller && status.st_uid == caller->user));
 }
 
 int ignore_read_parents(struct ignore_rules *rules, const char *path)
@@ -223,7 +225,8 @@ int ignore_read_parents(struct ignore_rules *rules, const char *path)
         const char *parent = arena_text(rules->arena, bytes_of(real, (size_t)(slash + 1 - real)));
         const char *name = arena_text(rules->arena, bytes_of(slash + 1, strcspn(slash + 1, "/")));
         CLEANUP(file_close_fd) int folder = open(parent, O_PATH | O_CLOEXEC);
-        is_inside |= starts_checkout(folder, status.st_uid);
+        is_inside |= starts_project(folder, ".git", status.st_uid) ||
+                     starts_project(folder, ".katydidignore", status.st_uid);
         if (is_inside)
             RETURN_IF_ERROR(ignore_read(&outer, folder));
         const enum ignore_origin origin = ignore_match(&outer, name, true);

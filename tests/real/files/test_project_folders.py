@@ -96,6 +96,12 @@ class ProjectFolders(ProjectCase):
         self.sh("git init -q p; touch p/{a,b,c}; mkdir -p {anna,~}/.config/git; echo c >~/.config/git/ignore; echo a >anna/.config/git/ignore; chown -R 4321 anna; "
                 "(cat /etc/passwd; echo anna:x:4321:4321::$PWD/anna:/bin/sh) >passwd")
         self.sh("""unshare --mount sh -c 'mount --bind passwd /etc/passwd; SUDO_USER=anna katydid exec --user root --attach p/. --shell "test -e b -a ! -e a -a ! -e c"'""")
+        self.sh("mkdir p/built; touch p/built/{b,d}; echo d >p/.gitignore; chown -R 4321 p/.git")
+        self.sh("""unshare --mount sh -c 'mount --bind passwd /etc/passwd; SUDO_USER=anna katydid exec --user root --attach p/built/. --shell "test -e b -a ! -e d"'""")
+
+    def test_a_project_needs_no_checkout_for_its_rules(self):
+        self.sh("mkdir p/app; touch p/app/{main,.env}; echo .env >p/.katydidignore")
+        self.assertEqual(self.sent("--attach p/app"), {"app/main"})
 
     def test_a_linked_ignore_file_is_refused(self):
         self.sh("echo .env >p/.dockerignore; touch p/.env; ln -s .dockerignore p/.katydidignore")
