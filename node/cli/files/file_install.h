@@ -13,6 +13,7 @@
 
 struct install_options { // may be zeroed
     bool is_dry;         // only reports the changes
+    bool is_download;    // marks each file that it writes, for install_is_download()
     enum { INSTALL_MODE_KEPT, INSTALL_MODE_SOURCE, INSTALL_MODE_GIVEN } mode_rule;
     mode_t mode;
     bool has_user, has_group;
@@ -39,6 +40,10 @@ struct file_install {
                      // nothing
     bool is_hidden;  // the temporary is private until its permissions are final
 };
+
+// Returns true if a node has chosen the content of the file that `path` leads to. A file system without
+// extended attributes keeps no such mark.
+bool install_is_download(const char *path);
 
 int install_open(struct file_install *file) WARN_UNUSED; // always close the file
 int install_write(struct file_install *file, struct bytes data) WARN_UNUSED;
