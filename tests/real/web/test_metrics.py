@@ -62,7 +62,8 @@ class Prometheus:
     def query(self, expression):
         """Evaluates a PromQL expression and returns (labels, value) for each series."""
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://{self.address}/api/v1/query?" + urllib.parse.urlencode({"query": expression})) as response:
+        with opener.open(f"http://{self.address}/api/v1/query?" + urllib.parse.urlencode({"query": expression}),
+                         timeout=http_client.PATIENCE_S) as response:
             return [(one["metric"], float(one["value"][1])) for one in json.load(response)["data"]["result"]]
 
     def values(self, expression):
@@ -91,14 +92,15 @@ class Metrics(fleet_case.FleetCase):
 
     def check_dashboard(self, prometheus):
         dashboard = json.loads(read(TOOLS, "dashboard.json"))
-        reported = {}
+        expected = {"Jobs failing": 2, "Nodes offline": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}
+        self.assertLessEqual(set(expected), {panel["title"] for panel in dashboard["panels"]})
         for panel in dashboard["panels"]:
             for target in panel["targets"]:
                 expression = target["expr"].replace("$fleet", "katydid").replace("$__rate_interval", "5m")
-                reported[panel["title"]] = fleet.wait_until(lambda: [value for value in prometheus.values(expression) if value >= -1],
-                                                        60, f"{panel['title']} has data")
-        for title, value in {"Jobs failing": 2, "Nodes offline": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}.items():
-            self.assertEqual(reported[title], [value], title)
+                if wanted := expected.get(panel["title"]):
+                    fleet.wait_until(lambda: prometheus.values(expression) == [wanted], 60, f"{panel['title']} shows {wanted}")
+                else:
+                    fleet.wait_until(lambda: any(value >= -1 for value in prometheus.values(expression)), 60, f"{panel['title']} has data")
 
     @suite.slow
     @needs.program("prometheus", "promtool", "curl")
@@ -117,7 +119,7 @@ class Metrics(fleet_case.FleetCase):
         self.addCleanup(prometheus.close)
 
         success = "katydid_job_last_success_timestamp_seconds"
-        # A series is absent after a scrape that has timed out.
+        # A scrape times out after its interval of 1 s. All series are then absent, so every query waits for its value.
         (labels, first_s), (_, second_s) = fleet.wait_until(lambda: len(rows := prometheus.query(success)) == 2 and rows,
                                                             60, "both nodes are scraped")
         self.assertEqual((labels["job"], labels["name"], first_s), ("katydid", "nightly", second_s))
@@ -131,19 +133,21 @@ class Metrics(fleet_case.FleetCase):
         def failing():  # `nightly` cannot run without its node
             return {labels["name"] for labels, _ in prometheus.query("katydid_job_failing > 0")}
         fleet.wait_until(lambda: failing() == {"lab/broken", "nightly"}, 60, "both jobs are failing")
-        self.assertEqual({job["name"] for job in first.parts("/v1/jobs", "job") if job["needs_attention"]}, failing())
+        self.assertEqual({job["name"] for job in first.parts("/v1/jobs", "job") if job["needs_attention"]}, {"lab/broken", "nightly"})
         fleet.wait_until(lambda: prometheus.values('katydid_job_outage{name="nightly"}') == [1, 1], 60, "both nodes blame the outage")
         fleet.wait_until(lambda: prometheus.values('katydid_job_outage{name="lab/broken"}') == [0, 0], 60, "the other job has none")
-        self.assertNotIn(("KatydidJobFailing", "nightly"), prometheus.alerts())
+        fleet.wait_until(lambda: {alert for alert in prometheus.alerts() if alert[0] in dict(wanted)} == wanted, 60,
+                         "the rules leave `nightly` to the alert about its node")
         self.check_dashboard(prometheus)
 
-        names = set(re.findall(r"\bkatydid_\w+", read(TOOLS, "katydid.rules.yml")))
-        self.assertEqual([name for name in names if not prometheus.query(name)], [])
+        for name in set(re.findall(r"\bkatydid_\w+", read(TOOLS, "katydid.rules.yml"))):
+            fleet.wait_until(lambda: prometheus.query(name), 60, f"{name}, which a rule uses, has a series")
         self.assertEqual(promtool("check", "metrics", stdin=first.fetch("/metrics").body), "")
         answer = first.fetch("/metrics", headers={"Accept": "application/openmetrics-text;version=1.0.0,text/plain;q=0.5"})
         self.assertEqual(answer.headers["Content-Type"], "application/openmetrics-text; version=1.0.0; charset=utf-8")
         self.assertIn(b"\n# TYPE katydid_takeovers counter\n", answer.body)
-        answer = first.ask("/v1/metrics", without_jobs=True)
+        answer = fleet.wait_until(lambda: "two" not in (found := first.ask("/v1/metrics", without_jobs=True))["end"]["unreachable"] and found,
+                                  60, "two answers in time")
         self.assertEqual((len(answer["replies"]), answer["end"]["unreachable"]), (3, ["three"]))
         own, = first.parts("/v1/metrics", "node_metrics", local=True)
         self.assertTrue(own["node"] == "one" and 0 < own["storage_bytes"] < own["storage_max_bytes"], own)
