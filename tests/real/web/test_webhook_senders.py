@@ -301,15 +301,15 @@ class Senders(fleet_case.FleetCase):
 
         def answers_early(body, count):
             with contextlib.ExitStack() as links:
-                answers, process = select.poll(), self.node.network_process()
-                os.kill(process, signal.SIGSTOP)
+                answers = select.poll()
+                self.node.freeze()  # the runner too, whose watchdog would end a network process that is stopped for 5 s
                 try:
                     for _ in range(900):
                         link = links.enter_context(socket.create_connection((parts.hostname, parts.port), 60))
                         link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 2\r\n\r\n{body}".encode())
                         answers.register(link, select.POLLIN)
                 finally:
-                    os.kill(process, signal.SIGCONT)
+                    self.node.thaw()
                 end = time.monotonic() + 0.9  # a grace period lasts a second or more
                 while len(answered := answers.poll(10)) <= count and time.monotonic() < end:
                     time.sleep(0.01)
@@ -325,14 +325,13 @@ class Senders(fleet_case.FleetCase):
 
         def answers():
             with contextlib.ExitStack() as stack:
-                process = self.node.network_process()
-                os.kill(process, signal.SIGSTOP)  # the time that this sender needs must not count
+                self.node.freeze()  # the time that this sender needs must not count
                 try:
                     links = [stack.enter_context(socket.create_connection((parts.hostname, parts.port), 60)) for _ in range(900)]
                     for link in links:
                         link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 28002\r\n\r\n[".encode() + b" " * 28000)
                 finally:
-                    os.kill(process, signal.SIGCONT)
+                    self.node.thaw()
                 time.sleep(0.05)
                 try:
                     for link in links:
