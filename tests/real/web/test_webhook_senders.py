@@ -321,7 +321,8 @@ class Senders(fleet_case.FleetCase):
 
     def test_uploads_keep_the_time_that_they_have_earned_in_a_flood(self):
         self.node.add("form", "--", "true")
-        parts, _ = urllib.parse.urlsplit(self.hook("add", "--filter", "0=y")), self.node.run("hook", "add", "form")
+        # The filter reads no body. To parse them would use up the job's processor time, and postponed requests give way too.
+        parts, _ = urllib.parse.urlsplit(self.hook("add", "--filter", "header:X=y")), self.node.run("hook", "add", "form")
 
         def answers():
             with contextlib.ExitStack() as stack:
