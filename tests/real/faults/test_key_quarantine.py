@@ -131,8 +131,12 @@ class KeyQuarantine(fleet_case.FleetCase):
         self.assertEqual(self.crash_count(), 3)
 
     def crash_without_a_mark(self, how):
+        # The watchdog also kills a process that got no processor time, which is no crash. So this reads the crash log,
+        # which holds the saved crashes and one empty entry.
+        log = os.path.join(self.one.directory, "net", "crashes")
+        entry_size = os.path.getsize(log)
         self.restart_with(self.one, f"step * {how}")
-        fleet.wait_until(lambda: self.crash_count() >= 3, 120, "three crashes")
+        fleet.wait_until(lambda: os.path.getsize(log) > 3 * entry_size, 120, "three crashes are saved")
         self.set_point(self.one, "")
         self.one.wait_ready()
 
