@@ -54,9 +54,9 @@ class Floods(fleet_case.FleetCase):
     def test_events_that_expire_together(self):
         triggers = [forgery.encode({1: 4, 7: b"lab/e", 13: 1 + number}) for number in range(16)]
         self.put(DEFINITION, self.job | {2: b"j", 20: triggers, 50: 1, 52: b"nosuch"}, 5, 8)
-        expires_s = time.time() + 20
+        expires_s = time.time() + 15 * fleet.PATIENCE  # the node refuses events that have expired
         self.assertEqual(self.flood(lambda _: self.event(b"e", expires_s), 1100), 1100)  # 17,600 runs
-        fleet.wait_until(lambda: "share of waiting runs" in " ".join(self.node.run("status", status=None).stdout.split()), 30, "`status` names the key")
+        fleet.wait_until(lambda: "share of waiting runs" in " ".join(self.node.run("status", status=None).stdout.split()), 90, "`status` names the key")
         self.assertRegex(" ".join(self.node.run("why", "lab/j", status=None).stdout.split()), r"over its share or quarantined: \d+")
 
     @suite.nightly
