@@ -19,6 +19,13 @@ class Workers(fleet_case.FleetCase):
     def roles(self, node):
         return {row["name"]: row["role"] for row in node.ask("members")["items"] if row["state"] == "alive"}
 
+    def logs(self, node, job):
+        """Waits for a complete answer, because a node that is silent for 2 s makes it partial."""
+        answer = fleet.wait_until(lambda: (done := node.run("logs", job, status=None)).returncode != fleet.PARTIAL and done,
+                                  30, f"`logs {job}` on {node} reaches all nodes")
+        self.assertEqual(answer.returncode, fleet.DONE, answer.stderr)
+        return answer.stdout
+
     @needs.program("uptime")
     def test_guide(self):
         peer = self.fleet.first_node("peer1")
@@ -30,17 +37,16 @@ class Workers(fleet_case.FleetCase):
         for job in ("screen", "disk", "probe"):
             peer.run(*documented(f"add {job}"))
             peer.run("run", job, "--wait")
-            self.assertEqual({row["node"] for row in peer.runs(job) if row["node"]}, {"kiosk1"})
+            self.assertEqual({row["node"] for row in peer.ended(job) if row["node"]}, {"kiosk1"})
         self.assertEqual(peer.run("export").stdout.count("workers: yes"), 3)
         self.assertIn("owned by peer1", peer.run("owner", "probe").stdout)
-        self.assertIn("load average", peer.run("logs", "screen").stdout)
+        self.assertIn("load average", self.logs(peer, "screen"))
 
         peer.add("private", "--every", "30d", "--", "echo", "for peers only")
         peer.run("run", "private", "--wait")
         self.assertNotIn("private", kiosk.run("jobs").stdout)
         self.assertIn("a peer", kiosk.run("runs", "private", status=fleet.NOT_FOUND).stderr)
-        own = kiosk.run("logs", "screen")
-        self.assertIn("load average", own.stdout)
+        self.assertIn("load average", self.logs(kiosk, "screen"))
         self.assertIn("run this on a peer", kiosk.run("invite", status=fleet.FAILED).stderr)
 
         added = peer.run("add", "forgot", "--every", "30d", "--where", "site=field", *fleet.USER, "--", "true")
