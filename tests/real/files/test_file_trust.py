@@ -212,10 +212,10 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("grep own p/.gitignore; katydid cp $U a:$PWD/src/.gitignore p/.gitignore; test ! -s p/.gitignore")
 
     def test_a_downloaded_job_file_is_applied_only_by_name(self):
-        self.sh("""mkdir -p p src; echo '{katydid: 1, jobs: {planted: {shell: "true"}}}' >src/day.yml""")
+        self.sh("""mkdir -p p src; echo '{katydid: 1, jobs: {planted: {user: root, shell: "true"}}}' >src/day.yml""")
         self.sh("katydid cp $U a:$PWD/src/. p")
         self.assertIn("p/day.yml was downloaded from a node", self.sh("katydid apply p 2>&1", 1))
-        self.assertIn("added planted", self.sh("katydid apply $U p/day.yml"))
+        self.assertIn("1 added", self.sh("katydid apply p/day.yml"))
 
     def test_the_network_process_sees_no_copied_file(self):
         sent, received, attached = (os.urandom(16).hex().encode() for _ in range(3))
