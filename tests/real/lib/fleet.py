@@ -177,22 +177,29 @@ class Node:
                 item["name"]: {key[6:]: n for key, n in item.items() if key.startswith("tasks_") and n} for item in work["items"]}
         wait_until(is_listed, 60, f"status lists {expected}")
 
+    def _list_runs(self, job, *options):
+        """Runs `katydid runs` until the answer is complete: a node may have just started, or get no processor time."""
+        def complete_answer():
+            answer = self.run("--json", "runs", *([job] if job else []), "--limit", "10000", *options, status=None)
+            return answer.returncode != PARTIAL and answer
+        return wait_until(complete_answer, 30, f"`runs {job}` on {self.name} reaches all nodes")
+
+    def _rows(self, job, answer):
+        if answer.returncode != DONE:
+            raise AssertionError(f"on {self.name}: katydid runs {job}: exit {answer.returncode}\n{answer.stderr}")
+        return json.loads(answer.stdout)["items"]
+
     def runs(self, job=None, *options, status=DONE):
-        """Returns the rows of `katydid runs`, newest first."""
+        """Returns the rows of `katydid runs`, newest first. Unless `status` says otherwise, waits for a complete answer."""
+        if status == DONE:
+            return self._rows(job, self._list_runs(job, *options))
         return self.ask("runs", *([job] if job else []), "--limit", "10000", *options, status=status)["items"]
 
     def ended(self, job, outcome=None):
-        """Returns the finished runs of `job` (None: all jobs), or an empty list if this node does not know the job
-        yet. Waits for a complete answer, because a node that has just started may not have reached this one."""
-        def complete_answer():
-            answer = self.run("--json", "runs", *([job] if job else []), "--limit", "10000", status=None)
-            return answer.returncode != PARTIAL and answer
-        answer = wait_until(complete_answer, 30, f"`runs {job}` on {self.name} reaches all nodes")
-        if answer.returncode == NOT_FOUND:
-            return []
-        if answer.returncode != DONE:
-            raise AssertionError(f"on {self.name}: katydid runs {job}: exit {answer.returncode}\n{answer.stderr}")
-        return [row for row in json.loads(answer.stdout)["items"] if row["outcome"] and outcome in (None, row["outcome"])]
+        """Returns the finished runs of `job` (None: all jobs), or an empty list if this node does not know the job yet."""
+        answer = self._list_runs(job)
+        rows = [] if answer.returncode == NOT_FOUND else self._rows(job, answer)
+        return [row for row in rows if row["outcome"] and outcome in (None, row["outcome"])]
 
     # ---- agent ----
 

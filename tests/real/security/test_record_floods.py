@@ -76,6 +76,7 @@ class Floods(fleet_case.FleetCase):
         self.assert_is_named()
         self.node.run("secret", "set", "db", "--all", stdin="value")
 
+    @suite.slow
     def test_tasks(self):
         tasks, hour = [forgery.encode({1: 1 + number}) for number in range(256)], int(time.time()) // 3600 + 48
         common = self.job | {100: 4, 101: 256, 620: b"b", 621: 1, 623: 256, 624: int(time.time() * 1000), 625: tasks}
