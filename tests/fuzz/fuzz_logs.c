@@ -67,6 +67,7 @@ static size_t load_watch_state(int directory)
 
 static void check_redo_entries(struct reader reader)
 {
+    (void)redo_entry_decode_time(&reader, &(int64_t){0});
     for (struct effect_write write; reader_has_more(&reader) && redo_entry_decode(&reader, &write);) {
         CLEANUP(buffer_deinit) struct buffer first = {0}, second = {0};
         const bool is_kept = redo_entry_encode(&write, &first) &&

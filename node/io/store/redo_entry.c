@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { TIME_KIND = UINT8_MAX }; // in place of an enum effect_write_kind
+
 static struct bytes read_bytes(struct reader *reader)
 {
     const size_t size = reader_u32(reader);
@@ -115,4 +117,22 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
     if (!reader->failed)
         *ret_write = write;
     return !reader->failed;
+}
+
+void redo_entry_encode_time(int64_t wall_ms, struct buffer *out)
+{
+    buffer_add_u8(out, TIME_KIND);
+    buffer_add_u64(out, (uint64_t)wall_ms);
+}
+
+bool redo_entry_decode_time(struct reader *reader, int64_t *ret_wall_ms)
+{
+    struct reader ahead = *reader;
+    const uint8_t kind = reader_u8(&ahead);
+    const uint64_t wall_ms = reader_u64(&ahead);
+    if (ahead.failed || kind != TIME_KIND || wall_ms > INT64_MAX >> 16) // the range of a stamp
+        return false;
+    *reader = ahead;
+    *ret_wall_ms = (int64_t)wall_ms;
+    return true;
 }

@@ -11,4 +11,9 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out) WAR
 // Reads the next write, which points into the reader's input. Returns false if the input is malformed.
 bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write) WARN_UNUSED;
 
+// Each batch of writes begins with the Unix time of its arrival, except in a log of 1.1 or older.
+void redo_entry_encode_time(int64_t wall_ms, struct buffer *out);
+// Reads that time if it comes next. Otherwise returns false, and consumes nothing.
+bool redo_entry_decode_time(struct reader *reader, int64_t *ret_wall_ms);
+
 #endif

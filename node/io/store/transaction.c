@@ -67,10 +67,12 @@ static int replay(struct transaction *transaction)
     struct effect_write write;
     int outcome = redo_log_read(&transaction->log, &entries);
     struct reader reader = reader_of(buffer_view(&entries));
-    transaction->database->wall_ms = clock_wall_ms(); // the log lacks the times of arrival
+    transaction->database->wall_ms = clock_wall_ms();
     while (!outcome && reader_has_more(&reader))
-        outcome = redo_entry_decode(&reader, &write) ? writer_perform(transaction->database, &write)
-                                                     : STORE_CORRUPT;
+        if (!redo_entry_decode_time(&reader, &transaction->database->wall_ms))
+            outcome = redo_entry_decode(&reader, &write) ? writer_perform(transaction->database, &write)
+                                                         : STORE_CORRUPT;
+    transaction->database->wall_ms = clock_wall_ms();
     note_changes(transaction, 0);
     return outcome;
 }
@@ -99,11 +101,14 @@ int transaction_write(struct transaction *transaction, const struct effect_write
 {
     const unsigned before = count_changes(transaction);
     int outcome = writer_perform(transaction->database, write);
-    if (!outcome && !transaction->must_commit && count_changes(transaction) != before)
-        transaction->must_commit = bulk_output_tail_size(write->envelope) ||
-                                   !redo_entry_encode(write, &transaction->batch) ||
-                                   !redo_log_has_space(&transaction->log, transaction->batch.size);
-    return outcome;
+    if (outcome || transaction->must_commit || count_changes(transaction) == before)
+        return outcome;
+    if (!transaction->batch.size)
+        redo_entry_encode_time(transaction->database->wall_ms, &transaction->batch);
+    transaction->must_commit = bulk_output_tail_size(write->envelope) ||
+                               !redo_entry_encode(write, &transaction->batch) ||
+                               !redo_log_has_space(&transaction->log, transaction->batch.size);
+    return 0;
 }
 
 static int commit_and_reset_log(struct transaction *transaction)

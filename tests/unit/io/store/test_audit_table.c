@@ -352,7 +352,7 @@ static void a_backdated_entry_ages_from_its_arrival(void **state)
     assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
 }
 
-static void a_backdated_entry_from_the_redo_log_ages_from_the_restart(void **state)
+static void an_entry_from_the_redo_log_keeps_its_time_of_arrival(void **state)
 {
     (void)state;
     char directory[SUPPORT_DIR_SIZE], path[SUPPORT_DIR_SIZE + 8];
@@ -378,7 +378,7 @@ static void a_backdated_entry_from_the_redo_log_ages_from_the_restart(void **sta
     perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 500});
     transaction_close(&restarted);
     support_dir_remove(directory);
-    assert_int_equal(number_of("SELECT count(*) FROM audit"), 2);
+    assert_int_equal(number_of("SELECT count(*) FROM audit WHERE arrived = 1000"), 2);
 }
 
 static void invented_entries_displace_no_witnessed_one(void **state)
@@ -477,7 +477,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_new_log_gets_all_stored_records_in_steps, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_backdated_entry_ages_from_its_arrival, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_backdated_entry_from_the_redo_log_ages_from_the_restart, set_up,
+        cmocka_unit_test_setup_teardown(an_entry_from_the_redo_log_keeps_its_time_of_arrival, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_peer_cannot_date_a_record_by_sending_its_entry_first, set_up,
                                         tear_down),
