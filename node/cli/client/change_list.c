@@ -34,6 +34,15 @@ bool change_signer_is_root(const struct authority_log *log, const struct node_id
     return false;
 }
 
+bool change_signer_is_recovery(const struct authority_log *log, const struct node_id *signer)
+{
+    bool is_recovery = log->genesis.is_ranked && has_id(&log->founding_keys.recovery, signer);
+    for (size_t i = 0; !is_recovery && i < log->chain_count; i++)
+        is_recovery = log->chain[i]->entry.change == AUTHORITY_CHECKPOINT &&
+                      has_id(&log->chain[i]->entry.checkpoint.keys.recovery, signer);
+    return is_recovery;
+}
+
 bool change_signer_has_prefix(const struct node_id *signer, const char *text)
 {
     return strlen(text) >= 4 && text_starts_with(print_hex(signer, sizeof *signer).text, text);
@@ -43,7 +52,7 @@ struct print_text change_signer_name(const struct trust *trust, const struct nod
 {
     const struct authority_log_operator *found = authority_log_find_operator(&trust->log, signer);
     if (change_signer_is_root(&trust->log, signer)) // even if it has granted itself a name
-        return print_format("(root key)");
+        return print_format(change_signer_is_recovery(&trust->log, signer) ? "(recovery key)" : "(root key)");
     return found ? print_format("%s", found->name)
                  : print_format("%.8s (no grant)", print_hex(signer, 4).text);
 }

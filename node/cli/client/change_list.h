@@ -56,6 +56,8 @@ struct print_text change_signer_name(const struct trust *trust, const struct nod
 bool change_signer_has_namesake(const struct authority_log *log, const struct node_id *signer);
 // Returns true for a present or former root or recovery key of the active chain.
 bool change_signer_is_root(const struct authority_log *log, const struct node_id *signer);
+// Returns true if `signer` is, or has been, the fleet's recovery key.
+bool change_signer_is_recovery(const struct authority_log *log, const struct node_id *signer);
 // Returns true if `text` is the first 4 or more hexadecimal digits of the id.
 bool change_signer_has_prefix(const struct node_id *signer, const char *text);
 

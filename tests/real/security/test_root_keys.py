@@ -69,6 +69,21 @@ class RootKeys(Desk):
             mark.unlink(missing_ok=True)
             fleet.wait_until(mark.exists, 60, f"the owner's job runs on {node}")
 
+    def test_a_theft_of_the_recovery_key_is_named(self):
+        head = self.head()
+        self.grant_thief(self.one, "--root", os.path.join(self.stolen, "spare-root.key"))
+        self.assertIn("signed with the recovery key", self.one.ask("key", "log")[-1]["detail"])
+        self.assertIn("(recovery key)", self.one.run("history", "--limit", "1").stdout)
+        said = self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", head).stderr
+        self.assertRegex(" ".join(said.split()), "recovery key has signed.*key rotate recovery")
+
+    def test_a_new_root_key_has_a_passphrase_if_the_old_one_had(self):
+        path = pathlib.Path(self.fleet.keys, "root.key")
+        self.fleet.environment["KATYDID_PASSPHRASE"] = self.fleet.environment["KATYDID_NEW_PASSPHRASE"] = "correct horse"
+        self.one.run("key", "passwd", str(path))
+        self.one.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery)
+        self.assertIn("\nsealed ", path.read_text())
+
     def test_lost_root_key(self):
         os.remove(os.path.join(self.fleet.keys, "root.key"))
         self.as_thief(self.one, "key", "rotate", "root", *ACCEPT, "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)

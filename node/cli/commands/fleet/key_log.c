@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crdt/root_keys.h"
+#include "node/cli/client/change_list.h"
 #include "node/cli/commands/audit/change_text.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/output/print.h"
@@ -19,6 +20,9 @@ static json_t *entry_document(struct session *session, const struct authority_lo
     CLEANUP(change_text_deinit) struct change_text text = {0};
     const struct node_id signer = node_id_of(&entry->signer), key = node_id_of(&entry->entry.operator_.key);
     change_text_of_authority(session, &entry->entry, &text);
+    if (entry->entry.change != AUTHORITY_CHECKPOINT &&
+        change_signer_is_recovery(&session->trust.log, &signer))
+        buffer_add_format(&text.detail, "%ssigned with the recovery key", text.detail.size ? "; " : "");
     return json_pack(
         "{s:o, s:o, s:o, s:s, s:o, s:s, s:s, s:o, s:o}", "number", document_number(entry->number), "id",
         document_hex(&entry->id, HASH_SIZE), "parent", document_hex(&entry->entry.previous, HASH_SIZE),

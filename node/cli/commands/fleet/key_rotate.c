@@ -38,6 +38,7 @@ struct rotation {
     uint64_t review_number; // the first entry that the user has to review
     bool has_other_branch;  // before the checkpoint: the log has a fork, or `accepted` is void
     bool drops_root;        // the root key in force is revoked without a successor
+    bool voids_own_key;     // the key that signs now has signed an entry of others that becomes void
     bool lacks_own;         // the agent does not show an entry that the user has signed
     // Owned: the ids of the operators whose rights were changed by an entry of others that becomes void.
     // Their records may have been void meanwhile, and then a list of them that was made at that time is
@@ -107,6 +108,12 @@ static int check_replaceable(const struct rotation *rotation, const char *path)
     return COMMAND_DONE;
 }
 
+static bool is_sealed(const char *path)
+{
+    struct keystore_key key;
+    return access(path, F_OK) == 0 && keystore_read_public(path, &key) == 0 && key.is_sealed;
+}
+
 // Writes the new key before anything is signed, so that the fleet never trusts a key that nobody has.
 static int save_successor(const struct command_line *line, struct rotation *rotation)
 {
@@ -118,7 +125,7 @@ static int save_successor(const struct command_line *line, struct rotation *rota
     rotation->path = out || rotation->is_recovery ? base_copy_text(out ? out : rotation->signer_path)
                                                   : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
     RETURN_IF_ERROR(check_replaceable(rotation, rotation->path));
-    if (command_line_has(line, "passphrase") || rotation->signer.key.is_sealed)
+    if (command_line_has(line, "passphrase") || rotation->signer.key.is_sealed || is_sealed(rotation->path))
         RETURN_IF_ERROR(passphrase_ask("the new key", true, &passphrase));
     const struct node_id id = node_id_of(&rotation->successor.public_key);
     rotation->pending_path = print_new("%s.%s", rotation->path, print_hex(&id, 4).text);
@@ -256,9 +263,10 @@ static void survey_operators(const struct command_line *line, struct rotation *r
                 has_list(entry) || is_expiry ? find_grant(entry, entry) : NULL;
             if (grant)
                 note_change(rotation, grant, is_kept(line, entry));
-        } else if (!entry->is_void && !entry->entry.revoke.more &&
-                   authority_log_find_operator(&trust->log, &id)) {
-            buffer_add(&rotation->disturbed, &id, sizeof id);
+        } else if (!entry->is_void) {
+            rotation->voids_own_key |= public_key_equal(&entry->signer, &rotation->signer.key.public_key);
+            if (!entry->entry.revoke.more && authority_log_find_operator(&trust->log, &id))
+                buffer_add(&rotation->disturbed, &id, sizeof id);
         }
     }
 }
@@ -514,6 +522,20 @@ static void warn_of_revived(const struct rotation *rotation)
                          key->name);
 }
 
+// The thief of the recovery key can undo this rotation, and keeps the fleet by replacing that key first.
+static void warn_of_recovery_key(const struct command_line *line, const struct rotation *rotation)
+{
+    AUTO_FREE char *beside = keystore_path(rotation->session.trust.keys, KEYSTORE_SPARE_FILE);
+    if (rotation->is_recovery || !command_line_has(line, "head"))
+        return;
+    if (rotation->voids_own_key)
+        print_notice("warning: the recovery key has signed an entry that is now void; if a thief did that, "
+                     "run `katydid key rotate recovery` at once");
+    else if (access(beside, F_OK) == 0)
+        print_notice("warning: the recovery key lies beside the root key; if that was stolen from there, run "
+                     "`katydid key rotate recovery` at once");
+}
+
 int key_replace(const struct command_line *line, bool is_recovery)
 {
     CLEANUP(rotation_deinit) struct rotation rotation = {.is_recovery = is_recovery};
@@ -561,6 +583,7 @@ int key_replace(const struct command_line *line, bool is_recovery)
             "a device that joins with an earlier token obeys the old key until it reaches a peer of yours; "
             "run `katydid invite --revoke`, and replace those tokens and their images");
     }
+    warn_of_recovery_key(line, &rotation);
     return trust_remember_head(&session->trust);
 }
 
