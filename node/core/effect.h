@@ -75,6 +75,8 @@ enum effect_write_kind {
     // when it was signed. With `is_foreign`, that time holds only until this node gets the record itself.
     EFFECT_WRITE_AUDIT,
     EFFECT_WRITE_AUDIT_EXPIRE, // deletes its entries that were obsolete by `before_ms`
+    // Notes that the audit log lacks an entry of `signer`, whose enum audit_class is in `record_kind`
+    EFFECT_WRITE_AUDIT_GAP,
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while

@@ -309,6 +309,30 @@ static int expire(struct database *database, int64_t before_ms)
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
 }
 
+bool audit_table_is_witnessed(const struct effect_write *write, struct effect_write *ret_gap)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    struct audit_entry entry;
+    const bool is_record = write->kind == EFFECT_WRITE_RECORD;
+    if (!(is_record || (write->kind == EFFECT_WRITE_AUDIT && !write->is_foreign)) ||
+        !audit_entry_read(write->envelope, &scratch, &entry) || (is_record && entry.is_routine))
+        return false;
+    *ret_gap = (struct effect_write){.ticket = write->ticket,
+                                     .kind = EFFECT_WRITE_AUDIT_GAP,
+                                     .class = EFFECT_WRITE_MUST,
+                                     .record_kind = (uint8_t)entry.class,
+                                     .signer = entry.envelope.signer};
+    return true;
+}
+
+static int add_gap(struct database *database, const struct effect_write *write)
+{
+    int64_t is_kept = 0;
+    const int outcome = database_number(database, "SELECT 1" KEPT, NULL, &is_kept);
+    return is_kept ? note_gap(database, (struct share){write->signer, write->record_kind}, database->wall_ms)
+                   : outcome;
+}
+
 int audit_table_on_write(struct database *database, const struct effect_write *write)
 {
     switch (write->kind) {
@@ -316,6 +340,8 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
         return add(database, write->envelope, write->is_foreign);
     case EFFECT_WRITE_AUDIT:
         return add_copy(database, write);
+    case EFFECT_WRITE_AUDIT_GAP:
+        return add_gap(database, write);
     case EFFECT_WRITE_RECORD_DROP:
         return copy_before_drop(database, write);
     case EFFECT_WRITE_AUDIT_EXPIRE:

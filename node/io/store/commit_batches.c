@@ -18,6 +18,7 @@ static void set_state(struct commit *commit, enum event_storage state)
     if (commit->state == state)
         return;
     commit->state = state;
+    commit->witnessed_bytes = 0;
     commit->transaction.lacks_reserve = state == EVENT_STORAGE_FULL;
     reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORAGE, .is.storage = state});
 }
@@ -354,14 +355,24 @@ static void check(struct commit *commit, int outcome)
 
 // On a full disk, moves the writes to the waiting list. Optional writes are refused: their content is freed,
 // but they stay in the list so that refusals are reported in the order of submission.
+//
+// An operator's record has taken effect, and the peer that has logged it may be a thief's. So those records
+// get a sixteenth of the reserve, and further ones leave a gap in the audit log.
 static void defer_writes(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next) {
+        struct effect_write gap;
         if (request->write.class == EFFECT_WRITE_MUST)
+            continue;
+        const bool is_witnessed = audit_table_is_witnessed(&request->write, &gap);
+        commit->witnessed_bytes += is_witnessed ? request->write.envelope.size : 0;
+        if (is_witnessed && commit->witnessed_bytes <= commit->budget.store_reserve_bytes / 16)
             continue;
         discount(commit, request);
         buffer_deinit(&request->memory);
-        request->is_refused = true;
+        request->is_refused = !is_witnessed;
+        if (is_witnessed)
+            request->write = gap;
     }
     request_move(writes, &commit->waiting);
 }

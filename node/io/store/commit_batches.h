@@ -51,6 +51,7 @@ struct commit {
     enum event_storage state;
     // Owned; mandatory writes (EFFECT_WRITE_MUST) that are waiting for disk space
     struct request_list waiting;
+    uint64_t witnessed_bytes; // of the optional writes that were kept for the audit log since the disk filled
     bool must_split;          // the first of them are one atomic series, which is too large for this disk
     struct prune_task *tasks; // owned; pending history pruning, done incrementally
     size_t task_count, task_capacity;

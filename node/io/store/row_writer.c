@@ -539,6 +539,7 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return tombstone_table_write(database, write->value);
     case EFFECT_WRITE_AUDIT:
     case EFFECT_WRITE_AUDIT_EXPIRE:
+    case EFFECT_WRITE_AUDIT_GAP:
     case EFFECT_WRITE_RETAIN: // old history is deleted in small steps by commit_batches.c, not here
         return 0;
     }

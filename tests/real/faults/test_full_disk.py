@@ -132,6 +132,19 @@ class Disk(fleet_case.FleetCase):
         self.free_space()
         fleet.wait_until(lambda: "run" in [change["action"] for change in self.node.ask("history", "job")["changes"]], 60, "it is logged")
 
+    def test_history_lists_what_another_peer_hands_in_or_admits_a_gap(self):
+        two = self.fleet.join("two", self.node)
+        self.fill()
+        self.noticed()
+        two.run("exec", "--node", "one", *fleet.USER, "--", "echo", "marker")
+        listing = self.node.ask("history")
+        self.assertIn("marker", str(listing["changes"]))
+        self.assertEqual(listing["gaps"], [])
+        self.assertIn("disk is full", listing["doubt"])
+        for number in range(8):  # more than the reserve has room for
+            two.add(f"large{number}", "--shell", "true #" + "x" * 4000)
+        fleet.wait_until(lambda: self.node.ask("history")["gaps"], 30, "the history admits a gap")
+
     def test_pause_says_so_if_the_reserved_space_is_gone_too(self):
         self.node.add("job", "--every", "30d", "--", "true")
         self.fill()

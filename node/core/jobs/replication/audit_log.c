@@ -386,6 +386,8 @@ static void reply_doubt(struct audit_log *log, uint64_t client)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (fleet_is_worker(fleet, &log->net->self->id))
         buffer_add_format(&text, "this node is a worker now, and has only its own part of the changes since");
+    else if (log->net->self->storage != EVENT_STORAGE_OK)
+        buffer_add_format(&text, "this node's disk is full or has failed; the latest changes may be missing");
     else if (!node_id_is_zero(&log->unverified))
         buffer_add_format(&text,
                           "%s has further changes, by a key that is unknown here, such as a thief's; run "

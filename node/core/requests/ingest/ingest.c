@@ -77,9 +77,9 @@ static bool is_dispensable(uint8_t kind)
 }
 
 // If the disk is full, definitions, run requests and events from a peer may be dropped, since that peer has
-// stored and logged them. What an operator hands in here or at a worker has already taken effect and must be
-// kept, so it is written to the reserved disk space. Further ones are then refused (api/api_put_records.c,
-// audit_gate.h).
+// stored them; the store sees to their audit entries. What an operator hands in here or at a worker has
+// already taken effect and must be kept, so it is written to the reserved disk space. Further ones are then
+// refused (api/api_put_records.c, audit_gate.h).
 static enum effect_write_class write_class_of(const struct ingest *ingest, const struct envelope *envelope,
                                               enum ingest_origin origin)
 {
