@@ -148,6 +148,26 @@ static void mark_job(struct table *table, struct table_job *job)
     table->changed_last = job;
 }
 
+// Releases the request from its signer's share if `job`, which may be NULL, has been deleted since.
+static void review_request(struct table *table, const struct table_run_request *request,
+                           const struct table_job *job)
+{
+    table_shares_set_obsolete(&table->shares, request->record,
+                              job && request->body.incarnation &&
+                                  request->body.incarnation < job->incarnation);
+}
+
+static void review_requests(struct table *table, const struct table_job *job)
+{
+    const struct table_job_key key = table_job_get_key(job);
+    char name[NAME_JOB_SIZE];
+    name_join_job(key.namespace_name, key.name, name);
+    for (enum run_request_action action = RUN_REQUEST_RUN; action <= RUN_REQUEST_CANCEL; action++)
+        for (const struct table_run_request *request = NULL;
+             (request = table_next_request_of(table, name, action, request));)
+            review_request(table, request, job);
+}
+
 struct table_job *table_pop_changed_job(struct table *table)
 {
     struct table_job *job = table->changed_first;
@@ -158,6 +178,9 @@ struct table_job *table_pop_changed_job(struct table *table)
         table->changed_last = NULL;
     job->is_changed = false;
     job->next_changed = NULL;
+    if (job->has_new_incarnation) // only now, because one message can hold hundreds of deletions
+        review_requests(table, job);
+    job->has_new_incarnation = false;
     return job;
 }
 
@@ -230,26 +253,6 @@ static void plan_pruning(struct table *table, const struct table_job *job)
         plan_record_pruning(table, record);
 }
 
-// Releases the request from its signer's share if `job`, which may be NULL, has been deleted since.
-static void review_request(struct table *table, const struct table_run_request *request,
-                           const struct table_job *job)
-{
-    table_shares_set_obsolete(&table->shares, request->record,
-                              job && request->body.incarnation &&
-                                  request->body.incarnation < job->incarnation);
-}
-
-static void review_requests(struct table *table, const struct table_job *job)
-{
-    const struct table_job_key key = table_job_get_key(job);
-    char name[NAME_JOB_SIZE];
-    name_join_job(key.namespace_name, key.name, name);
-    for (enum run_request_action action = RUN_REQUEST_RUN; action <= RUN_REQUEST_CANCEL; action++)
-        for (const struct table_run_request *request = NULL;
-             (request = table_next_request_of(table, name, action, request));)
-            review_request(table, request, job);
-}
-
 static void update_job(struct table *table, struct table_job *job)
 {
     const uint64_t incarnation = job->incarnation;
@@ -257,8 +260,10 @@ static void update_job(struct table *table, struct table_job *job)
     if (table_job_update(job, &table->live))
         mark_job(table, job);
     table->existing_count += incarnation_exists(job->incarnation);
-    if (job->incarnation != incarnation && !job->is_secret)
-        review_requests(table, job);
+    if (job->incarnation != incarnation && !job->is_secret) {
+        job->has_new_incarnation = true;
+        mark_job(table, job);
+    }
     for (struct table_record *record = job->records; record; record = record->next)
         table_shares_update(&table->shares, record);
     table_job_mark_fallbacks(job);

@@ -51,9 +51,10 @@ struct table_job {
     uint32_t open_pause_count; // number of pauses that no resume has ended, including expired ones
     uint32_t conflict_count;
     bool is_changed : 1;
-    bool is_secret : 1;      // the entry is a secret, not a job
-    bool is_withdrawn : 1;   // see table_set_withdrawn()
-    bool allows_workers : 1; // kept by the owner of the table
+    bool has_new_incarnation : 1; // since it was last popped as changed
+    bool is_secret : 1;           // the entry is a secret, not a job
+    bool is_withdrawn : 1;        // see table_set_withdrawn()
+    bool allows_workers : 1;      // kept by the owner of the table
     uint8_t name_offset;
     char names[]; // namespace and name, each NUL-terminated
 };

@@ -149,6 +149,10 @@ static void deleting_a_job_releases_its_run_requests(void **state)
         // Released requests still take memory, so there is only one further budget for them.
         assert_int_equal(request_until_refused(&guest, name), i < 2 ? 8 : 0);
         assert_int_equal(submit(support_delete(&fx, &fx.alice, name, 2, 20)), 0);
+        assert_int_equal(request_until_refused(&guest, "other"),
+                         0); // a series of deletions reads them only once
+        while (table_pop_changed_job(&fx.table))
+            ;
         table_recheck(&fx.table, &fx.trust.log);
     }
 }

@@ -15,8 +15,8 @@ struct self;
 
 enum {
     TIME_SHARE_BURST_MS = 1000, // a rested sender may exceed its share by this much
-    TIME_SHARE_STEP_UNITS =
-        64, // of one sender's input in one step; a message is one, and a client's request all
+    // Of one sender's input in one step. A message or record is one, and a client's request takes the rest.
+    TIME_SHARE_STEP_UNITS = 64,
     TIME_SHARE_REQUEST_UNITS = 8, // for a message that asks for a reply
     TIME_SHARE_REPORT_MS = 10 * 1000,
 };

@@ -364,8 +364,10 @@ static uint64_t ingest_some(struct api *api, struct answer *answer, const struct
         if (answer->puts[answer->put_count - 1].outcome != CONTROL_PUT_ADDED)
             continue;
         has_changes |= !is_event;
-        if (is_restricted)
+        if (is_restricted) {
             payer = envelope.signer;
+            time_share_add(self, &payer, 1);
+        }
     }
     ingest_apply_changes(api->ingest);
     if (!node_id_is_zero(&payer)) { // it also pays for the indexes that it has outdated, not their next user

@@ -86,7 +86,7 @@ static bool is_job_busy(const struct core *core, const struct job *job)
         if (job->pending.items[i].start_ms <= horizon_ms)
             return true;
     return job->ownership.role == OWNER_STATE_TAKING || jobs_takeover(job)->retry_ms ||
-           job->events.awaits_boot || jobs_health(job)->wait_s ||
+           job->events.awaits_boot || job->events.request_pass_count || jobs_health(job)->wait_s ||
            (job->row && job->spec.is_paused && !table_job_is_paused(job->row, horizon_ms));
 }
 
