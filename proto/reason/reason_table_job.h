@@ -49,6 +49,10 @@
     ROW(KEYS_QUARANTINED, OTHER, \
         "the jobs of all keys with limits are quarantined on {node} for an hour, because the network process " \
         "kept crashing or hanging|; report this bug, and if `^katydid history` shows a flood, revoke that key") \
+    ROW(KEY_UNREAD, OTHER, \
+        "this node neither lists nor exports {count:number} jobs of key {key}, because the network process crashed on " \
+        "them in spite of their quarantine|; report this bug, and remove them on another node or upgrade " \
+        "katydid^katydid history") \
     ROW(WORKER_QUARANTINES_KEYS, OTHER, \
         "worker {node} reports that it has quarantined the jobs of a key|; `@katydid status` there says why") \
     ROW(SIGNER_QUARANTINED, OTHER, "its key is quarantined on {node}^katydid status") \

@@ -107,9 +107,20 @@ class KeyQuarantine(fleet_case.FleetCase):
         self.expect(self.one, "key guest are quarantined on one")
         self.assertEqual(self.crash_count(), 4)
         self.one.run("run", "other/job", "--wait", *self.other)
+        self.assertIn("takes no more", " ".join(self.one.run("emit", "guest/go", *self.guest, status=fleet.FAILED).stderr.split()))
         self.revoke_and_await_reload()
         self.one.run("run", "own", "--wait")
         self.assertEqual(self.crash_count(), 4)
+        self.assertRegex(self.status(self.one), r"neither lists nor exports \d jobs of key guest")
+
+    def test_a_crash_on_a_deletion_blames_its_signer(self):
+        self.one.add("guest/job", *self.guest, "--", "true")
+        self.restart_with(self.one, "stop * abort")
+        for _ in range(3):
+            self.one.wait_ready()
+            self.one.run("rm", "guest/job", *self.guest, status=None)
+        self.expect(self.one, "key guest are quarantined on one")
+        self.one.run("run", "other/job", "--wait", *self.other)
 
     def test_two_blamed_keys_count_as_all(self):
         second = "--operator", self.one.operator("guest2", "--namespace", "guest2", *fleet.USER)

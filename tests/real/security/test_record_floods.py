@@ -42,7 +42,10 @@ class Floods(fleet_case.FleetCase):
         name, now_ms = b"b.00000001.tmp%d" % (int(time.time()) // 3600 + 48), int(time.time() * 1000)
         batch = self.job | {2: name, 100: 4, 101: 1, 620: b"b", 621: 1, 623: 1, 624: now_ms, 625: [forgery.encode({1: 1})], 5: now_ms << 16, 8: now_ms << 16}
         cancel = {2: 2, 3: b"lab", 4: name, 5: b"\1" + bytes(15), 7: now_ms, 8: now_ms + 3600000, 10: 1, 11: self.number, 626: 3, 627: 2, 628: 256}
-        self.assertEqual(self.flood(lambda _: self.sign(RUN_REQUEST, cancel | {1: os.urandom(16)}, 9), 12000), 12000)
+        for number in range(6):  # as many as a key with a peer of its own could bring
+            self.key_file = self.node.operator(f"guest{number}", "--namespace", "lab", *fleet.USER)
+            batch[9] = cancel[11] = self.node.status()["authority_number"]
+            self.assertEqual(self.flood(lambda _: self.sign(RUN_REQUEST, cancel | {1: os.urandom(16)}, 9), 2000), 2000)
         self.put(DEFINITION, batch)
         self.node.add("own", "--", "true")
         self.node.stop()
@@ -68,6 +71,13 @@ class Floods(fleet_case.FleetCase):
         retry = {2: 1, 3: b"lab", 4: b"j", 7: now_ms, 8: now_ms + 3600000, 10: 1, 11: self.number, 210: now_ms - 100000}
         self.assertEqual(self.flood(lambda _: self.sign(RUN_REQUEST, retry | {1: os.urandom(16), 211: os.urandom(32)}, 9), 500), 500)
         self.assertIn("share of waiting runs", " ".join(self.node.run("status", status=None).stdout.split()))
+
+    @suite.slow
+    def test_cancellations_of_one_job(self):
+        now_ms = int(time.time() * 1000)
+        cancel = {2: 2, 3: b"lab", 4: b"j", 7: now_ms, 8: now_ms + 3600000, 10: 1, 11: self.number}
+        self.assertEqual(self.flood(lambda _: self.sign(RUN_REQUEST, cancel | {1: os.urandom(16)}, 9), 2100), 2000)
+        self.put(RUN_REQUEST, cancel | {1: os.urandom(16), 4: b"another"}, 9)
 
     def test_secrets(self):
         def secret(number):

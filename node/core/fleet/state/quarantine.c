@@ -41,14 +41,17 @@ static bool is_at_limit(const struct quarantine_key *key)
            key->ages_ms[QUARANTINE_KEY_CRASH_COUNT - 1] - key->ages_ms[0] <= window_ms;
 }
 
-static void blame_key(struct quarantine *quarantine, const struct node_id *id, uint64_t age_ms)
+static void blame_key(struct quarantine *quarantine, const struct quarantine_mark *mark, uint64_t age_ms)
 {
+    const struct node_id *id = &mark->signer;
     struct quarantine_key *key = find_key(quarantine, id);
     if (!key) {
         key = APPEND(quarantine->keys, quarantine->key_count, quarantine->key_capacity);
         *key = (struct quarantine_key){.id = *id};
     }
-    key->has_crashed_in_term |= is_at_limit(key) && key->ages_ms[0] - age_ms < TERM_MS - CLOCK_SLACK_MS;
+    const bool is_in_term = is_at_limit(key) && key->ages_ms[0] - age_ms < TERM_MS - CLOCK_SLACK_MS;
+    key->has_crashed_in_term |= is_in_term;
+    key->has_unreadable_job |= is_in_term && mark->phase == QUARANTINE_IN_JOB;
     memmove(&key->ages_ms[1], key->ages_ms, sizeof key->ages_ms - sizeof *key->ages_ms);
     key->ages_ms[0] = age_ms;
     key->crash_count++;
@@ -75,7 +78,7 @@ void quarantine_add_crash(struct quarantine *quarantine, const struct quarantine
     if (unmarked && crash->authority_number != quarantine->crashed_number)
         unmarked->crash_count = 0;
     quarantine->crashed_number = crash->authority_number;
-    blame_key(quarantine, &crash->mark.signer, crash->age_ms);
+    blame_key(quarantine, &crash->mark, crash->age_ms);
 }
 
 void quarantine_deinit(struct quarantine *quarantine)
@@ -205,11 +208,12 @@ void quarantine_decide(struct quarantine *quarantine, const struct authority_log
         const bool is_blamed = counts_against(quarantine, &operator_->id, operator_),
                    is_suspected = operator_->is_revoked ? counts_against(quarantine, &NO_KEY, operator_)
                                                         : quarantine->holds_all_keys;
+        const struct quarantine_key own =
+            is_blamed ? *find_key(quarantine, &operator_->id) : (struct quarantine_key){};
         if ((is_blamed || is_suspected) && quarantine_applies_to(log, &operator_->id))
             *APPEND(quarantine->held, quarantine->held_count, quarantine->held_capacity) =
-                (struct quarantine_held_key){operator_->id, is_blamed,
-                                             is_blamed &&
-                                                 find_key(quarantine, &operator_->id)->has_crashed_in_term};
+                (struct quarantine_held_key){operator_->id, is_blamed, own.has_crashed_in_term,
+                                             own.has_unreadable_job};
     }
 }
 

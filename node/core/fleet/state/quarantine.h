@@ -8,16 +8,18 @@
 // wait in the backlog, as for any blocked job. After 4 such crashes, or 2 while ingesting, the record is not
 // loaded, as if it had not arrived yet.
 //
-// Only definitions, run requests and events are marked, so no revocation, pause or deletion is ever undone.
-// An edit lifts the quarantine, because the new version is another record.
+// Only definitions, run requests and events are set aside, so no revocation, pause or deletion is ever
+// undone. An edit lifts the quarantine, because the new version is another record.
 //
 // A hostile key has more records than a node has restarts to spare, and can spread its work so that no record
 // stands out. So crashes are also counted for the marked signer, and apart from those, if nothing was marked.
 // After 3 of one kind, that key if it is restricted, or else every restricted key, is quarantined for an
 // hour: this node never owns its jobs. Two blamed keys count as all, because an alive record has room for
-// one. The key's run requests wait too, and if it is blamed by name, even those about other keys' jobs. After
-// a further crash in that hour, its definitions are not read either. All records are still loaded, stored and
-// passed on.
+// one. The key's run requests wait too, and if it is blamed by name, even those about other keys' jobs. All
+// records are still loaded, stored and passed on.
+//
+// After a further crash in that hour, the node refuses what the key hands in. If that crash was on a
+// definition, the node no longer reads the key's definitions.
 //
 // A change of keys begins a new count of the unmarked crashes. A revoked key that such crashes have ever
 // concerned stays quarantined, because its records remain. requests/ingest/key_quarantine.h announces and
@@ -59,11 +61,13 @@ struct quarantine_key {
     size_t crash_count;
     bool has_reached_limit;   // at any time
     bool has_crashed_in_term; // its quarantine has not helped
+    bool has_unreadable_job;  // such a crash was on a definition
 };
 
 struct quarantine_held_key {
     struct node_id id; // must be the first member
     bool is_blamed;    // by name
+    bool is_refused;   // this node takes none of its records from clients and workers
     bool is_unread;    // its definitions stay in the job table, but become no jobs
 };
 
@@ -103,8 +107,8 @@ struct quarantine_scope quarantine_enter_job(struct quarantine *quarantine,
                                              const struct table_record *definition, const char *job);
 struct quarantine_scope quarantine_enter_ingest(struct quarantine *quarantine, const struct hash *record,
                                                 const struct node_id *signer);
-// Marks only the signer of a run request, and only a restricted one. It then counts instead of any job
-// within.
+// Marks only the signer of a run request or of a record that is never set aside, and only a restricted one.
+// It then counts instead of any job within.
 struct quarantine_scope quarantine_enter_request(struct quarantine *quarantine,
                                                  const struct authority_log *log,
                                                  const struct node_id *signer);

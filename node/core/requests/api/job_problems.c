@@ -176,8 +176,27 @@ static void find_quarantined_keys(const struct api *api, const struct directory_
     }
 }
 
+// Reports the jobs that jobs_update() has left out, also after their key is revoked.
+static void find_unread_jobs(const struct api *api, const struct node_id *key, struct problem_list *found)
+{
+    uint64_t count = 0;
+    for (const struct table_job *row = NULL; (row = table_next_job(&api->self->table, row));) {
+        const struct node_id signer = row->active ? table_record_signer(row->active) : (struct node_id){};
+        char name[NAME_JOB_SIZE];
+        table_job_get_name(row, name);
+        count += node_id_equal(&signer, key) && !jobs_find(api->jobs, name);
+    }
+    const struct authority_log_operator *operator_ = authority_log_find_operator(&api->self->authority, key);
+    if (count && operator_)
+        problem_add(found, problem_about_node(api, &api->self->id),
+                    reason_make(REASON_KEY_UNREAD, count, operator_->name));
+}
+
 void job_problems_find_quarantined(const struct api *api, struct problem_list *found)
 {
+    for (size_t i = 0; i < api->self->quarantine.held_count; i++)
+        if (api->self->quarantine.held[i].is_unread)
+            find_unread_jobs(api, &api->self->quarantine.held[i].id, found);
     for (size_t i = 0; i < api->self->quarantine.count; i++) {
         const struct quarantine_item *item = &api->self->quarantine.items[i];
         char id[2 * 6 + 1];

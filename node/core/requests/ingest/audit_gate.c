@@ -5,6 +5,7 @@
 #include "node/calendar/text/job_text.h"
 #include "node/core/fleet/state/self.h"
 #include "node/core/jobs/causes/run_parameters.h"
+#include "node/core/requests/ingest/key_quarantine.h"
 #include "node/ledger/audit_entry.h"
 #include "proto/base/time_units.h"
 #include "proto/record/parameters.h"
@@ -65,7 +66,31 @@ static bool is_at_limit(const struct table *table, const struct table_record_fie
     return job && job->record_count >= count_max && table_job_find_own(job, key).pause_count >= count_max;
 }
 
-const char *audit_gate_find_evasion(const struct self *self, struct bytes record)
+// Returns true if a new cancellation finds as many of its restricted key for the job as that key may have
+// waiting runs. Each is compared with all of the job's runs, and those of an `exec` are in no log.
+static bool cancels_too_often(const struct self *self, const struct envelope *envelope,
+                              const struct run_request *request)
+{
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(&self->authority, &envelope->signer);
+    char job[NAME_JOB_SIZE];
+    uint64_t count = 0;
+    if (request->action != RUN_REQUEST_CANCEL || !signer ||
+        !share_key_is_restricted(&self->authority, &signer->id))
+        return false;
+    name_join_job(request->namespace_name, request->name, job);
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&self->table, job, RUN_REQUEST_CANCEL, row));) {
+        const struct node_id other = table_record_signer(row->record);
+        count += node_id_equal(&other, &signer->id);
+    }
+    if (count < SHARE_REQUESTED.budget.count)
+        return false;
+    const struct record_id id = envelope_id(envelope, &self->fleet, &signer->key);
+    return !table_find_record(&self->table, &id);
+}
+
+const char *audit_gate_find_refusal(const struct self *self, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
@@ -73,8 +98,16 @@ const char *audit_gate_find_evasion(const struct self *self, struct bytes record
     struct run_request request;
     if (envelope_parse(record, &envelope))
         return NULL;
+    const char *refusal = key_quarantine_find_refusal(self, &envelope.signer);
+    if (refusal)
+        return refusal;
+    const bool is_request =
+        envelope.kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope.body, &arena, &request);
+    if (is_request && cancels_too_often(self, &envelope, &request))
+        return "this key has 2000 cancellations of this job that are not yet a day past their expiry; wait, "
+               "or use `katydid pause`, `katydid rm` or another key";
     // An entry ages from its arrival and its stamp, so it would be gone when the run starts.
-    if (envelope.kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope.body, &arena, &request) &&
+    if (is_request &&
         request.not_before_ms > MAX_OF(self->wall_ms, stamp_wall_ms(request.stamp)) + TABLE_OLD_MS)
         return "a run request cannot be put off by more than 35 days; use a job with --at";
     if (envelope.kind != ENVELOPE_DEFINITION && envelope.kind != ENVELOPE_PAUSE)

@@ -18,9 +18,9 @@ bool audit_gate_refuses_below(const struct self *self, struct bytes record, enum
 // The same for a record from a worker, where it has no entry yet. Work is also refused while this node's disk
 // is full or has failed.
 bool audit_gate_refuses_upload(const struct self *self, struct bytes record);
-// Returns why a record from a client or worker is refused because it would later change what runs without an
-// entry, or NULL.
-const char *audit_gate_find_evasion(const struct self *self, struct bytes record);
+// Returns why a record from a client or worker is refused, or NULL: it would later change what runs without
+// an entry, it is one cancellation too many, or its key keeps crashing this node (key_quarantine.h).
+const char *audit_gate_find_refusal(const struct self *self, struct bytes record);
 // Writes a line about a new, verified record to the agent's log, if `history` lists it or it is an operator's
 // event. Also adds the cancellation of another key's `exec` to the audit log, because the store knows no
 // authors. `class` is that of the record's own write.

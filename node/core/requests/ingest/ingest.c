@@ -357,7 +357,7 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     if (origin == INGEST_CLIENT && requests_full_job(ingest, envelope))
         return refuse(result, SHARE_BACKLOG.refusal);
     const char *evasion =
-        origin == INGEST_CLIENT ? audit_gate_find_evasion(ingest->self, envelope->raw) : NULL;
+        origin == INGEST_CLIENT ? audit_gate_find_refusal(ingest->self, envelope->raw) : NULL;
     if (evasion)
         return refuse(result, evasion);
     if (origin != INGEST_DISK && is_refused_from_worker(ingest, envelope))
@@ -418,13 +418,19 @@ static int refuse_quarantined(struct ingest *ingest, struct quarantine_item *ite
         result, "the record is quarantined, because the network process crashed on it; see `katydid status`");
 }
 
-// Like add_record(), but blames a crash on the record if the node can do without it (state/quarantine.h).
+// Like add_record(), but blames a crash on the record if the node can do without it, and otherwise only on
+// its signer (state/quarantine.h).
 static int add_guarded(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
                        struct ingest_result *result)
 {
     struct quarantine *quarantine = &ingest->self->quarantine;
-    if (!is_dispensable(envelope->kind) || !find_key(ingest, envelope))
+    if (!is_dispensable(envelope->kind) || !find_key(ingest, envelope)) {
+        CLEANUP(quarantine_leave)
+        struct quarantine_scope scope =
+            quarantine_enter_request(quarantine, &ingest->self->authority, &envelope->signer);
+        QUARANTINE_TEST_POINT(quarantine, scope.quarantine ? "stop" : "trust");
         return add_record(ingest, envelope, origin, result);
+    }
     const struct record_id id = ingest_id(ingest, envelope);
     struct quarantine_item *item = quarantine_find(quarantine, &id.hash);
     if (quarantine_level_of(item) == QUARANTINE_NOT_LOADED)
@@ -544,7 +550,7 @@ static int ingest_from(struct ingest *ingest, const struct node_id *from, struct
     }
     const char *refusal = audit_gate_refuses_upload(ingest->self, record)
                               ? SHARE_AUDIT.refusal
-                              : audit_gate_find_evasion(ingest->self, record);
+                              : audit_gate_find_refusal(ingest->self, record);
     if (!refusal)
         return ingest_record(ingest, record, INGEST_WORKER, ret_result);
     *ret_result = (struct ingest_result){.text = refusal};

@@ -45,3 +45,11 @@ void key_quarantine_on_key_change(struct ingest *ingest)
         timer_start(&ingest->net->timers, &ingest->quarantine_timer, self->now_ms + LIFT_DELAY_MS, lift,
                     ingest);
 }
+
+const char *key_quarantine_find_refusal(const struct self *self, const struct node_id *signer)
+{
+    const struct quarantine_held_key *held = quarantine_find_held(&self->quarantine, signer);
+    return held && held->is_refused ? "this node has crashed or hung on the records of this key in spite of "
+                                      "its quarantine, and takes no more of them; see `katydid status`"
+                                    : NULL;
+}
