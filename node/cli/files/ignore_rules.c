@@ -203,13 +203,15 @@ int ignore_read(struct ignore_rules *rules, int folder)
     return read_file(rules, IGNORE_OWN, folder, ".katydidignore");
 }
 
-// Returns true if `name` marks the folder as the top of a project. A third user's, as in /tmp, does not.
+// Returns true if `name` marks the folder as the top of a project. In a folder like /tmp, that of a user
+// other than `owner`, this one and the caller of sudo does not.
 static bool starts_project(int folder, const char *name, uid_t owner)
 {
     const struct sudo_caller *caller = sudo_find_caller();
     struct stat status;
     return fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-           (status.st_uid == owner || status.st_uid == geteuid() ||
+           (!S_ISLNK(status.st_mode) || strcmp(name, ".git") == 0) &&
+           (!safe_path_is_drop_folder(folder) || status.st_uid == owner || status.st_uid == geteuid() ||
             (caller && status.st_uid == caller->user));
 }
 

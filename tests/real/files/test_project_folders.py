@@ -99,6 +99,11 @@ class ProjectFolders(ProjectCase):
         self.sh("mkdir p/built; touch p/built/{b,d}; echo d >p/.gitignore; chown -R 4321 p/.git")
         self.sh("""unshare --mount sh -c 'mount --bind passwd /etc/passwd; SUDO_USER=anna katydid exec --user root --attach p/built/. --shell "test -e b -a ! -e d"'""")
 
+    @needs.root
+    def test_a_teammates_checkout_keeps_its_rules(self):
+        self.sh("mkdir p/.git; echo .env >p/.gitignore; chown -R 4321 p; mkdir p/built; touch p/built/{main,.env}")
+        self.assertEqual(self.sent("--attach p/built"), {"built/main"})
+
     def test_a_project_needs_no_checkout_for_its_rules(self):
         self.sh("mkdir p/app; touch p/app/{main,.env}; echo .env >p/.katydidignore")
         self.assertEqual(self.sent("--attach p/app"), {"app/main"})
