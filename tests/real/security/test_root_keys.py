@@ -81,8 +81,9 @@ class RootKeys(Desk):
         path = pathlib.Path(self.fleet.keys, "root.key")
         self.fleet.environment["KATYDID_PASSPHRASE"] = self.fleet.environment["KATYDID_NEW_PASSPHRASE"] = "correct horse"
         self.one.run("key", "passwd", str(path))
-        self.one.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery)
-        self.assertIn("\nsealed ", path.read_text())
+        for out in path, path.with_name("elsewhere.key"):
+            self.one.run("key", "rotate", "root", *ACCEPT, "--root", self.recovery, "--out", str(out))
+            self.assertIn("\nsealed ", out.read_text())
 
     def test_lost_root_key(self):
         os.remove(os.path.join(self.fleet.keys, "root.key"))

@@ -125,7 +125,9 @@ static int save_successor(const struct command_line *line, struct rotation *rota
     rotation->path = out || rotation->is_recovery ? base_copy_text(out ? out : rotation->signer_path)
                                                   : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
     RETURN_IF_ERROR(check_replaceable(rotation, rotation->path));
-    if (command_line_has(line, "passphrase") || rotation->signer.key.is_sealed || is_sealed(rotation->path))
+    AUTO_FREE char *root = keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
+    if (command_line_has(line, "passphrase") || rotation->signer.key.is_sealed || is_sealed(rotation->path) ||
+        (!rotation->is_recovery && is_sealed(root)))
         RETURN_IF_ERROR(passphrase_ask("the new key", true, &passphrase));
     const struct node_id id = node_id_of(&rotation->successor.public_key);
     rotation->pending_path = print_new("%s.%s", rotation->path, print_hex(&id, 4).text);
