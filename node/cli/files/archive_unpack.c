@@ -37,6 +37,7 @@ struct archive_unpacker {
     struct file_install file;  // with the other policies
     struct rename_batch *batch, own_batch;
     struct buffer path;      // see path_of()
+    bool is_named_by_node;   // the current entry lands among the user's files, under a name that nobody typed
     bool is_all_new;         // the typed destination is a folder that this archive has created
     bool has_renamed;        // an ignore file
     struct buffer delivered; // of a download: a struct file_id for each file and each new folder
@@ -255,7 +256,8 @@ static bool open_file(struct archive_target *target, const struct level *level)
                                            .path = path_of(unpacker),
                                            .source_mode = unpacker->mode & ~level->withheld,
                                            .renamer = level->renamer,
-                                           .size_bytes = unpacker->size_bytes};
+                                           .size_bytes = unpacker->size_bytes,
+                                           .is_download = unpacker->is_named_by_node};
     return inspect_old(target, level, &unpacker->file.old) && check(target, install_open(&unpacker->file));
 }
 
@@ -475,7 +477,8 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
     if (target->has_unexpected)
         return fail(target, unpacker->type == TYPE_LINK ? "this link was not requested"
                                                         : "this file was not requested");
-    if (target->expected && !is_typed && !unpacker->is_all_new)
+    unpacker->is_named_by_node = target->expected && !is_typed && !unpacker->is_all_new;
+    if (unpacker->is_named_by_node)
         rename_ignore_file(unpacker, level);
     target->part_count++;
     switch (unpacker->type) {

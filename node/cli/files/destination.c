@@ -256,7 +256,6 @@ int destination_download(struct destination *destination, struct session *sessio
                    destination->literal && !archive_starts_with(buffer_view(&start), destination->literal)));
     remember_subfolder(destination, session);
     place.target.expected = &destination->expected;
-    place.target.options.is_download = true;
     // A copy in the agent's store arrives faster and can be resumed, but is not needed.
     download.outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX
                            ? content_stream_await(&download.stream, CONTROL_CONTENT_FETCH)

@@ -21,8 +21,6 @@
 
 enum { BLOCK_BYTES = 64 * 1024, FLUSH_BYTES = 8 * 1024 * 1024 };
 
-#define DOWNLOAD_ATTRIBUTE "user.katydid.downloaded"
-
 static uint8_t block[BLOCK_BYTES]; // of the old file; one thread installs at a time
 
 // --- permissions ---
@@ -218,17 +216,11 @@ static int start_writing(struct file_install *file, enum copy_change change)
     file->new_fd = openat(file->folder, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode | 0600);
     if (file->new_fd < 0)
         return -errno;
-    if (file->options->is_download && fsetxattr(file->new_fd, DOWNLOAD_ATTRIBUTE, "", 0, 0) != 0 &&
-        errno != ENOTSUP)
-        return -errno;
+    if (file->is_download)
+        RETURN_IF_ERROR(safe_path_mark_download(file->new_fd));
     if (file->batch->keeps_order)
         (void)request_order_mark(file->new_fd); // not all file systems have attributes
     return file->old_fd < 0 ? 0 : copy_equal_part(file);
-}
-
-bool install_is_download(const char *path)
-{
-    return getxattr(path, DOWNLOAD_ATTRIBUTE, NULL, 0) >= 0;
 }
 
 int install_open(struct file_install *file)

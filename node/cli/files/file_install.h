@@ -13,7 +13,6 @@
 
 struct install_options { // may be zeroed
     bool is_dry;         // only reports the changes
-    bool is_download;    // marks each file that it writes, for install_is_download()
     enum { INSTALL_MODE_KEPT, INSTALL_MODE_SOURCE, INSTALL_MODE_GIVEN } mode_rule;
     mode_t mode;
     bool has_user, has_group;
@@ -31,6 +30,7 @@ struct file_install {
     mode_t source_mode;
     uid_t renamer; // see safe_path_add_renamer()
     uint64_t size_bytes;
+    bool is_download; // gets the mark of safe_path_mark_download()
 
     enum { INSTALL_CLOSED, INSTALL_COMPARING, INSTALL_WRITING, INSTALL_SETTLED } state;
     int old_fd, new_fd; // owned, or -1
@@ -40,10 +40,6 @@ struct file_install {
                      // nothing
     bool is_hidden;  // the temporary is private until its permissions are final
 };
-
-// Returns true if a node has chosen the content of the file that `path` leads to. A file system without
-// extended attributes keeps no such mark.
-bool install_is_download(const char *path);
 
 int install_open(struct file_install *file) WARN_UNUSED; // always close the file
 int install_write(struct file_install *file, struct bytes data) WARN_UNUSED;

@@ -342,6 +342,30 @@ int safe_path_open_file_with(const char *text, int more_flags)
     return -1;
 }
 
+#define DOWNLOAD_ATTRIBUTE "user.katydid.downloaded"
+
+int safe_path_mark_download(int fd)
+{
+    struct stat created;
+    if (fstat(fd, &created) != 0)
+        return -errno;
+    const bool is_read_only =
+        !(created.st_mode & S_IWUSR); // by the umask; an attribute needs that permission
+    if (is_read_only && fchmod(fd, created.st_mode | S_IWUSR) != 0)
+        return errno == EPERM ? 0 : -errno; // FAT has neither modes nor attributes
+    if (fsetxattr(fd, DOWNLOAD_ATTRIBUTE, "", 0, 0) != 0 && errno != ENOTSUP)
+        return -errno;
+    return is_read_only && fchmod(fd, created.st_mode) != 0 ? -errno : 0;
+}
+
+const char *safe_path_refuse_download(const char *path)
+{
+    return getxattr(path, DOWNLOAD_ATTRIBUTE, NULL, 0) < 0
+               ? NULL
+               : "a download from a node has put this among your files; move it away, or check it and "
+                 "replace it with a copy, which has no such mark";
+}
+
 int safe_path_check_found(const char *folder, const char *path, const char *remedy)
 {
     CLEANUP(safe_path_close)
@@ -358,7 +382,8 @@ int safe_path_check_found(const char *folder, const char *path, const char *reme
     if (safe_path_is_drop_folder(found.folder) ||
         (lstat(path, &file) == 0 && safe_path_is_planted(found.folder, &file)))
         return print_failure("%s: another user may have put this into the shared folder; %s", path, remedy);
-    return COMMAND_DONE;
+    const char *refusal = safe_path_refuse_download(path);
+    return refusal ? print_failure("%s: %s", path, refusal) : COMMAND_DONE;
 }
 
 int safe_path_load(const char *text, size_t size_max, struct buffer *out)

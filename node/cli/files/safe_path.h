@@ -57,10 +57,15 @@ int safe_path_open_file(const char *text) WARN_UNUSED;
 int safe_path_open_file_with(const char *text, int more_flags) WARN_UNUSED; // the same, as with O_NONBLOCK
 int safe_path_load(const char *text, size_t size_max,
                    struct buffer *out) WARN_UNUSED; // the same for file_load()
+// Marks a new file that a node has put among the user's own. A file system without extended attributes keeps
+// no such mark. Returns 0 or -errno.
+int safe_path_mark_download(int fd) WARN_UNUSED;
+// Returns why the file that `path` leads to must not be signed if it has that mark, otherwise NULL.
+const char *safe_path_refuse_download(const char *path);
 // Fails if `path`, which katydid has found in `folder` by itself, may be another user's choice: the folder is
-// like /tmp, another user has made it in such a folder, or the entry is planted. Pass the folder as `path`
-// before listing it. Others cannot rename what has passed, unless a folder lacks the sticky bit. Returns a
-// command_status, and prints the error with `remedy`.
+// like /tmp, another user has made it in such a folder, or the entry is planted or downloaded. Pass the
+// folder as `path` before listing it. Others cannot rename what has passed, unless a folder lacks the sticky
+// bit. Returns a command_status, and prints the error with `remedy`.
 int safe_path_check_found(const char *folder, const char *path, const char *remedy) WARN_UNUSED;
 // Returns true if `text` leads, by no link of another user, to a folder that only this user, root or the
 // caller of sudo can write to.

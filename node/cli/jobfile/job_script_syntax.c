@@ -27,6 +27,9 @@ static const char *copy_checked(struct bytes text, struct arena *arena, const ch
 const char *job_script_load(const char *path, struct arena *arena, const char **ret_script)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
+    const char *refusal = safe_path_refuse_download(path);
+    if (refusal)
+        return refusal;
     const int r = safe_path_load(path, JOB_SCRIPT_SIZE_MAX, &text);
     if (r == 0 && name_glob("*.py", path) && text.size >= 2 && memcmp(text.data, "#!", 2) != 0) {
         CLEANUP(buffer_deinit) struct buffer whole = {0};

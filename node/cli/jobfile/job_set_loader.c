@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/files/file_install.h"
 #include "node/cli/files/safe_path.h"
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_keys.h"
@@ -206,6 +205,9 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     struct job_file_error error;
     size_t first = set->job_count;
     const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
+    const char *refusal = name == path ? safe_path_refuse_download(path) : NULL;
+    if (refusal)
+        return print_failure("%s: %s", path, refusal);
     RETURN_IF_ERROR(job_set_read_text(path, &text));
     struct job_schema_errors errors = {0};
     struct job_schema_context collecting = *context;
@@ -235,17 +237,6 @@ static int is_job_file(const struct dirent *entry)
            (name_glob("*.yaml", entry->d_name) || name_glob("*.yml", entry->d_name));
 }
 
-// Fails if the file, which the user has not named, may be the choice of another user or of a node.
-static int check_found(const char *folder, const char *path)
-{
-    RETURN_IF_ERROR(safe_path_check_found(folder, path, "name the files that you mean"));
-    return install_is_download(path)
-               ? print_failure("%s was downloaded from a node, so it does not count as one of your job "
-                               "files; move it away, or read it and name it on the command line",
-                               path)
-               : COMMAND_DONE;
-}
-
 static int add_folder(struct job_set *set, const char *folder, const struct job_schema_context *context)
 {
     struct dirent **entries;
@@ -260,7 +251,8 @@ static int add_folder(struct job_set *set, const char *folder, const struct job_
     for (int i = 0; i < count; i++) {
         const char *path = arena_text_format(&set->arena, "%s%s%s", folder,
                                              name_glob("*/", folder) ? "" : "/", entries[i]->d_name);
-        if (check_found(folder, path) != COMMAND_DONE || job_set_add_file(set, path, context) != COMMAND_DONE)
+        if (safe_path_check_found(folder, path, "name the files that you mean") != COMMAND_DONE ||
+            job_set_add_file(set, path, context) != COMMAND_DONE)
             status = COMMAND_FAILED;
         free(entries[i]);
     }

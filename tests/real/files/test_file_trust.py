@@ -211,11 +211,13 @@ class FileTrust(fleet_case.FleetCase):
         self.assertCountEqual(os.listdir(self.here / "p/d"), ["kept", ".git.downloaded", ".katydidignore.downloaded"])
         self.sh("grep own p/.gitignore; katydid cp $U a:$PWD/src/.gitignore p/.gitignore; test ! -s p/.gitignore")
 
-    def test_a_downloaded_job_file_is_applied_only_by_name(self):
-        self.sh("""mkdir -p p src; echo '{katydid: 1, jobs: {planted: {user: root, shell: "true"}}}' >src/day.yml""")
-        self.sh("katydid cp $U a:$PWD/src/. p")
-        self.assertIn("p/day.yml was downloaded from a node", self.sh("katydid apply p 2>&1", 1))
-        self.assertIn("1 added", self.sh("katydid apply p/day.yml"))
+    def test_what_a_node_has_put_among_the_users_files_is_not_signed(self):
+        self.sh("""mkdir -p p src; echo '{katydid: 1, jobs: {planted: {user: root, shell: "true"}}}' >src/day.yml; echo '#!/bin/sh' >src/run.sh""")
+        self.sh("cp src/run.sh src/katydid-amd64; katydid cp $U a:$PWD/src/. p")
+        for command in "apply p", "apply p/day.yml", "add job $U --script p/run.sh", "upgrade p --node a":
+            self.assertIn("download from a node", " ".join(self.sh(f"katydid {command} 2>&1 || true").split()), command)
+        self.sh("cp p/day.yml checked.yml; katydid apply checked.yml")
+        self.sh("katydid cp $U a:$PWD/src/day.yml typed.yml; katydid apply typed.yml; katydid cp $U a:$PWD/src new; katydid apply new")
 
     def test_the_network_process_sees_no_copied_file(self):
         sent, received, attached = (os.urandom(16).hex().encode() for _ in range(3))
