@@ -234,16 +234,44 @@ static bool starts_refused_job(const struct api *api, const struct answer *answe
     return intent.is_run && transient_is_job(intent.job) && !table_find_named(&api->self->table, intent.job);
 }
 
-static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool is_urgent)
+// Any client can name a restricted key in a record, or send one of that key's again. Neither may cost the
+// searches of the gates, nor count against that key.
+enum provenance { PROVENANCE_UNCHECKED, PROVENANCE_KNOWN, PROVENANCE_FORGED, PROVENANCE_RESTRICTED };
+
+static enum provenance find_provenance(const struct self *self, const struct envelope *envelope,
+                                       struct envelope_group *last)
+{
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(&self->authority, &envelope->signer);
+    struct record_id id;
+    if (!signer || envelope->kind == ENVELOPE_AUTHORITY ||
+        !share_key_is_restricted(&self->authority, &signer->id))
+        return PROVENANCE_UNCHECKED;
+    if (envelope_verify_next(envelope, &self->fleet, &signer->key, last, &id))
+        return PROVENANCE_FORGED;
+    return table_find_record(&self->table, &id) || event_set_find(&self->events, &id.hash) ||
+                   directory_find_record(&self->directory, &id)
+               ? PROVENANCE_KNOWN
+               : PROVENANCE_RESTRICTED;
+}
+
+static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool is_urgent,
+                       enum provenance provenance)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
+    if (provenance == PROVENANCE_FORGED) {
+        api->self->rejected++;
+        *put = (struct control_put){.outcome = CONTROL_PUT_REFUSED,
+                                    .text = base_copy_text(envelope_outcome_text(ENVELOPE_FORGED))};
+        return;
+    }
     const struct reason_text fault = reason_text(validate(record).packed);
     struct ingest_result result = {.text =
                                        fault.text[0] ? fault.text : refuse_record(api, record, is_urgent)};
     char text[LIMIT_TEXT_SIZE_MAX];
     if (!result.text && starts_refused_job(api, answer, record))
         result.text = put[-1].text;
-    if (!result.text)
+    if (!result.text && provenance != PROVENANCE_KNOWN)
         result.text = refuse_ineffective(api, record, text);
     int outcome = result.text ? INGEST_REFUSED : ingest_at_pace(api, record, &result);
     if (outcome == 0) {
@@ -346,6 +374,8 @@ static uint64_t ingest_some(struct api *api, struct answer *answer, const struct
     struct self *self = api->self;
     const bool is_urgent = only_revokes(records, count);
     struct node_id payer = {{0}};
+    struct envelope_group group = {0};
+    size_t restricted_count = 0;
     uint64_t until_ms = 0;
     for (bool has_changes = false; answer->put_count < count;) {
         struct envelope envelope = {0};
@@ -357,14 +387,16 @@ static uint64_t ingest_some(struct api *api, struct answer *answer, const struct
         const bool needs_step = (is_event && has_changes) ||
                                 (!node_id_is_zero(&payer) && !node_id_equal(&payer, &envelope.signer));
         if (is_restricted)
-            until_ms = needs_step ? self->now_ms + 1 : time_share_defer(self, &envelope.signer);
+            until_ms = needs_step || restricted_count++ == TIME_SHARE_STEP_UNITS
+                           ? self->now_ms + 1
+                           : time_share_defer(self, &envelope.signer);
         if (until_ms)
             break;
-        ingest_one(api, answer, records[answer->put_count], is_urgent);
-        if (answer->puts[answer->put_count - 1].outcome != CONTROL_PUT_ADDED)
-            continue;
-        has_changes |= !is_event;
-        if (is_restricted) {
+        const enum provenance provenance = find_provenance(self, &envelope, &group);
+        ingest_one(api, answer, records[answer->put_count], is_urgent, provenance);
+        const bool is_added = answer->puts[answer->put_count - 1].outcome == CONTROL_PUT_ADDED;
+        has_changes |= is_added && !is_event;
+        if (provenance == PROVENANCE_RESTRICTED || (is_restricted && is_added)) {
             payer = envelope.signer;
             time_share_add(self, &payer, 1);
         }

@@ -552,15 +552,29 @@ bool schedule_fire(struct schedule *schedule, struct job *job, const struct atte
     return true;
 }
 
+// Finds the due time that has an attempt with this id. A user cancels a retry by naming the run that failed.
+static bool find_key_of_run(const struct job *job, const struct run_id *run, struct attempts_key *ret_key)
+{
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (attempts_find_attempt(&job->attempts.items[i], run)) {
+            *ret_key = job->attempts.items[i].key;
+            return true;
+        }
+    return false;
+}
+
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
 {
-    for (size_t i = 0; i < job->pending.count; i++) {
-        struct jobs_pending pending = job->pending.items[i];
-        // `run` may be the id of any attempt of this due time, because a user cancels a retry by giving the
-        // id of the run that failed.
-        const struct attempts_row *due = attempts_find(&job->attempts, &pending.key);
+    struct attempts_key key;
+    const bool is_known = !run || find_key_of_run(job, run, &key);
+    // One step can bring thousands of cancellations. Once its budget is used up, schedule_job() leaves its
+    // search to the next.
+    if (schedule->self->effort.calendar_steps < SELF_CALENDAR_STEPS_MAX)
+        schedule->self->effort.calendar_steps += job->pending.count;
+    for (size_t i = 0; is_known && i < job->pending.count; i++) {
+        const struct jobs_pending pending = job->pending.items[i];
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
-        if (run ? !due || !attempts_find_attempt(due, run) : is_future)
+        if (run ? attempts_key_compare(&pending.key, &key) != 0 : is_future)
             continue;
         schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
         (void)jobs_remove_pending(schedule->jobs, job, i--);

@@ -359,6 +359,12 @@ static void restricted_key_has_a_share_of_the_waiting_runs_of_a_job(void **state
     assert_int_equal(job->attempts.count, 2100);
     struct support_record run = support_run_request(&core->keys, &core->keys.bob, "backup", 3000);
     assert_refused(&run, "waiting manual and backfill runs");
+    const struct node_id bob = node_id_of(&core->keys.bob.key);
+    assert_true(share_used(&core->self.time_shares.units, &bob).count > 0); // the search has taken time
+    step(0, 1);
+    run.envelope.data[2 + NODE_ID_SIZE] ^= 1; // a forgery is found out before that search
+    assert_refused(&run, "signature");
+    assert_int_equal(share_used(&core->self.time_shares.units, &bob).count, 0);
     support_record_deinit(&run);
     run = support_run_request(&core->keys, &core->keys.alice, "backup", 3000);
     assert_added(&run);

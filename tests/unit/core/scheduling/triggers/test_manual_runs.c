@@ -199,6 +199,20 @@ static void oversized_backfill_is_not_started(void **state)
     assert_int_equal(job->pending.count, 0);
 }
 
+static void a_flood_of_cancellations_leaves_the_search_to_the_next_step(void **state)
+{
+    (void)state;
+    struct heap_entry first;
+    struct run_request run = request_of(RUN_REQUEST_RUN);
+    run.not_before_ms += MINUTE_MS / 2;
+    submit(&run);
+    core->self.effort.calendar_steps = SELF_CALENDAR_STEPS_MAX - 1;
+    schedule_cancel(&core->schedule, job, &(struct run_id){{1}});
+    assert_int_equal(job->pending.count, 1);
+    assert_true(heap_first(&core->jobs.due, &first));
+    assert_int_equal(first.due_ms, core->self.wall_ms);
+}
+
 static void cancel_ends_active_and_pending_runs(void **state)
 {
     (void)state;
@@ -237,6 +251,7 @@ int main(void)
         TEST(backfills_wait_while_the_calendar_work_is_used_up),
         TEST(a_flood_is_listed_a_page_at_a_time_and_oldest_first),
         TEST(oversized_backfill_is_not_started),
+        TEST(a_flood_of_cancellations_leaves_the_search_to_the_next_step),
         TEST(cancel_ends_active_and_pending_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
