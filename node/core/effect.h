@@ -75,7 +75,7 @@ enum effect_write_kind {
     // when it was signed. With `is_foreign`, that time holds only until this node gets the record itself.
     EFFECT_WRITE_AUDIT,
     EFFECT_WRITE_AUDIT_EXPIRE, // deletes its entries that were obsolete by `before_ms`
-    // Notes that the audit log lacks an entry of `signer`, whose enum audit_class is in `record_kind`
+    // Notes that a full disk has kept an entry of `signer` from the audit log
     EFFECT_WRITE_AUDIT_GAP,
 };
 
@@ -97,6 +97,7 @@ struct effect_write {
     struct node_id signer;
     struct bytes envelope;
     bool is_foreign;     // true if the record comes from another node and so is subject to a storage quota
+    bool is_restricted;  // the record's signer is a restricted key, which must not escape the audit log
     bool joins_previous; // the write is atomic with the previous one, if the disk has space for both
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
     struct event_log_entry log_entry;

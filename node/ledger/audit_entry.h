@@ -37,6 +37,8 @@ enum audit_class {
     AUDIT_EVENTS,      // a script may emit thousands a day, so these have their own share, and expire sooner
     AUDIT_CLASS_COUNT
 };
+// The class of a gap that a full disk has left. No entry has it, so other peers still offer the missing ones.
+enum { AUDIT_UNSTORED = AUDIT_CLASS_COUNT };
 // A version stays for AUDIT_KEEP_MS after the next version or the removal of its subject.
 enum audit_role { AUDIT_NOTE, AUDIT_REMOVAL, AUDIT_VERSION };
 

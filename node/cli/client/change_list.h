@@ -8,7 +8,7 @@
 #include "node/cli/output/print.h"
 #include "node/ledger/audit_entry.h"
 
-enum { CHANGE_LIST_OPAQUE = AUDIT_CLASS_COUNT }; // the class of a gap for entries that cannot be read
+enum { CHANGE_LIST_OPAQUE = AUDIT_UNSTORED + 1 }; // the class of a gap for entries that cannot be read
 
 struct change {
     struct audit_entry entry;

@@ -314,13 +314,12 @@ bool audit_table_is_witnessed(const struct effect_write *write, struct effect_wr
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
     const bool is_record = write->kind == EFFECT_WRITE_RECORD;
-    if (!(is_record || (write->kind == EFFECT_WRITE_AUDIT && !write->is_foreign)) ||
-        !audit_entry_read(write->envelope, &scratch, &entry) || (is_record && entry.is_routine))
+    if (!write->is_restricted || !audit_entry_read(write->envelope, &scratch, &entry) ||
+        (is_record && entry.is_routine))
         return false;
     *ret_gap = (struct effect_write){.ticket = write->ticket,
                                      .kind = EFFECT_WRITE_AUDIT_GAP,
                                      .class = EFFECT_WRITE_MUST,
-                                     .record_kind = (uint8_t)entry.class,
                                      .signer = entry.envelope.signer};
     return true;
 }
@@ -329,7 +328,7 @@ static int add_gap(struct database *database, const struct effect_write *write)
 {
     int64_t is_kept = 0;
     const int outcome = database_number(database, "SELECT 1" KEPT, NULL, &is_kept);
-    return is_kept ? note_gap(database, (struct share){write->signer, write->record_kind}, database->wall_ms)
+    return is_kept ? note_gap(database, (struct share){write->signer, AUDIT_UNSTORED}, database->wall_ms)
                    : outcome;
 }
 

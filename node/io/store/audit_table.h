@@ -18,8 +18,8 @@
 
 // Call before each write. Also performs those of the kinds EFFECT_WRITE_AUDIT*.
 int audit_table_on_write(struct database *database, const struct effect_write *write) WARN_UNUSED;
-// Returns true if `write` adds an entry that this node has witnessed. `ret_gap` then gets the write that can
-// stand in for it, which refers to no other memory.
+// Returns true if `write` adds an entry of a restricted key that this node has witnessed. `ret_gap` then gets
+// the write that can stand in for it, which refers to no other memory.
 bool audit_table_is_witnessed(const struct effect_write *write, struct effect_write *ret_gap);
 // The records that were stored before the log began are copied in steps, each inside a transaction, for as
 // long as `is_audit_behind` is set.

@@ -356,8 +356,8 @@ static void check(struct commit *commit, int outcome)
 // On a full disk, moves the writes to the waiting list. Optional writes are refused: their content is freed,
 // but they stay in the list so that refusals are reported in the order of submission.
 //
-// An operator's record has taken effect, and the peer that has logged it may be a thief's. So those records
-// get a sixteenth of the reserve, and further ones leave a gap in the audit log.
+// A restricted key's record has taken effect, and the peer that has logged it may be its own. So those
+// records get a sixteenth of the reserve, and further ones leave a gap in the audit log.
 static void defer_writes(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next) {

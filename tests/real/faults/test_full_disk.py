@@ -133,17 +133,22 @@ class Disk(fleet_case.FleetCase):
         fleet.wait_until(lambda: "run" in [change["action"] for change in self.node.ask("history", "job")["changes"]], 60, "it is logged")
 
     def test_history_lists_what_another_peer_hands_in_or_admits_a_gap(self):
+        guest = "--operator", self.node.operator("guest", "--namespace", "main", *fleet.USER)
         two = self.fleet.join("two", self.node)
         self.fill()
         self.noticed()
-        two.run("exec", "--node", "one", *fleet.USER, "--", "echo", "marker")
+        two.run("exec", *guest, "--node", "one", *fleet.USER, "--", "echo", "marker")
         listing = self.node.ask("history")
         self.assertIn("marker", str(listing["changes"]))
         self.assertEqual(listing["gaps"], [])
         self.assertIn("disk is full", listing["doubt"])
         for number in range(8):  # more than the reserve has room for
-            two.add(f"large{number}", "--shell", "true #" + "x" * 4000)
-        fleet.wait_until(lambda: self.node.ask("history")["gaps"], 30, "the history admits a gap")
+            for name, key in ("owners", ()), ("guests", guest):
+                two.add(f"{name}{number}", *key, "--shell", "true #" + "x" * 4000)
+        two.run("exec", *guest, "--node", "one", *fleet.USER, "--", "echo", "beyond")
+        self.assertEqual([gap["by"] for gap in self.node.ask("history")["gaps"]], ["guest"])
+        self.free_space()
+        fleet.wait_until(lambda: "beyond" in (listed := str(self.node.ask("history")["changes"])) and "owners7" in listed, 60, "the entries follow")
 
     def test_pause_says_so_if_the_reserved_space_is_gone_too(self):
         self.node.add("job", "--every", "30d", "--", "true")

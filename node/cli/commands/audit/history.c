@@ -395,6 +395,7 @@ static json_t *report_gaps(const struct listing *listing)
         "secrets and commands with input",
         "secrets and commands with input that other peers report",
         "events",
+        "records",
         "unreadable records"};
     json_t *gaps = json_array();
     for (struct reader list = reader_of(buffer_view(&listing->list.gaps)); reader_has_more(&list);) {

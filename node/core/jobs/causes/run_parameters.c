@@ -82,15 +82,19 @@ void run_parameters_note_logged(struct self *self, struct bytes record, const st
     verified_records_add(&self->verified, bytes_of(&mark, sizeof mark));
 }
 
-// Returns true if a request of the set's signer carries it, which outlasts the mark in the cache.
+// Returns true if a request of the set's signer carries it, which outlasts the mark in the cache. A key can
+// sign tens of thousands, so only the oldest are searched; a miss costs no more than a second entry.
 static bool is_in_request(const struct table *table, const struct parameter_set *set)
 {
+    enum { SEARCHED_COUNT_MAX = 512 };
     char job[NAME_JOB_SIZE];
     if (!set->first_job)
         return false;
     name_join_job(set->namespace_name, set->first_job, job);
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(table, job, RUN_REQUEST_RUN, row));)
+    const struct table_run_request *row = NULL;
+    for (size_t count = 0;
+         count < SEARCHED_COUNT_MAX && (row = table_next_request_of(table, job, RUN_REQUEST_RUN, row));
+         count++)
         if (bytes_equal(row->body.parameters, set->envelope.raw))
             return if_own(set->envelope.raw, table_record_signer(row->record), false).size > 0;
     return false;
@@ -117,11 +121,12 @@ void run_parameters_audit(struct self *self, struct bytes record)
         return;
     if (set.overridden.size || audit_has_event_entries(&self->authority))
         outbox_write(&self->outbox,
-                     &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
-                                            .class = self->storage == EVENT_STORAGE_OK ? EFFECT_WRITE_MUST
-                                                                                       : EFFECT_WRITE_MAY,
-                                            .stamp = stamp_of_wall_ms(self->wall_ms),
-                                            .envelope = record});
+                     &(struct effect_write){
+                         .kind = EFFECT_WRITE_AUDIT,
+                         .class = self->storage == EVENT_STORAGE_OK ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY,
+                         .is_restricted = share_key_is_restricted(&self->authority, &signer->id),
+                         .stamp = stamp_of_wall_ms(self->wall_ms),
+                         .envelope = record});
     hex_encode(&id, HASH_SIZE, hash);
     outbox_notice(&self->outbox, EFFECT_INFO, "audit: record %.32s: %s set variables for a chain in %s", hash,
                   signer->name, set.namespace_name);

@@ -386,13 +386,13 @@ static void reply_doubt(struct audit_log *log, uint64_t client)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (fleet_is_worker(fleet, &log->net->self->id))
         buffer_add_format(&text, "this node is a worker now, and has only its own part of the changes since");
-    else if (log->net->self->storage != EVENT_STORAGE_OK)
-        buffer_add_format(&text, "this node's disk is full or has failed; the latest changes may be missing");
     else if (!node_id_is_zero(&log->unverified))
         buffer_add_format(&text,
                           "%s has further changes, by a key that is unknown here, such as a thief's; run "
                           "`katydid history` there",
                           fleet_node_name(fleet, &log->unverified));
+    else if (log->net->self->storage != EVENT_STORAGE_OK)
+        buffer_add_format(&text, "this node's disk is full or has failed; the latest changes may be missing");
     else if (log->pull_count || log->failure_count)
         buffer_add_format(&text, "another peer has not sent its history yet; this may be incomplete");
     else if (offline)

@@ -78,16 +78,16 @@ static bool cancels_too_often(const struct self *self, const struct envelope *en
     if (request->action != RUN_REQUEST_CANCEL || !signer ||
         !share_key_is_restricted(&self->authority, &signer->id))
         return false;
+    const struct record_id id = envelope_id(envelope, &self->fleet, &signer->key);
+    if (table_find_record(&self->table, &id))
+        return false;
     name_join_job(request->namespace_name, request->name, job);
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(&self->table, job, RUN_REQUEST_CANCEL, row));) {
         const struct node_id other = table_record_signer(row->record);
         count += node_id_equal(&other, &signer->id);
     }
-    if (count < SHARE_REQUESTED.budget.count)
-        return false;
-    const struct record_id id = envelope_id(envelope, &self->fleet, &signer->key);
-    return !table_find_record(&self->table, &id);
+    return count >= SHARE_REQUESTED.budget.count;
 }
 
 const char *audit_gate_find_refusal(const struct self *self, struct bytes record)
@@ -265,6 +265,8 @@ static void add_entry(struct self *self, const struct envelope *envelope, enum e
     outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
                                                        .class = class,
                                                        .is_foreign = is_foreign,
+                                                       .is_restricted = share_key_is_restricted(
+                                                           &self->authority, &envelope->signer),
                                                        .stamp = stamp_of_wall_ms(self->wall_ms),
                                                        .envelope = envelope->raw});
 }

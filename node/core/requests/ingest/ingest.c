@@ -104,6 +104,8 @@ static uint64_t store_record(struct ingest *ingest, const struct envelope *envel
                                        .class = write_class_of(ingest, envelope, origin),
                                        .can_wait = is_of_new_node && fleet_is_starting(ingest->fleet),
                                        .is_foreign = origin != INGEST_CLIENT,
+                                       .is_restricted =
+                                           quarantine_applies_to(&ingest->self->authority, &envelope->signer),
                                        .record = result->id.hash,
                                        .stamp = result->stamp,
                                        .record_kind = envelope->kind,
