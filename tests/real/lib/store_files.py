@@ -10,8 +10,9 @@ import tempfile
 SECTOR_SIZE, PAGE_SIZE = 512, 1024
 PAYLOAD_AT, PART_SIZE = 10, 494  # of a sector (node/io/store/redo_log.h)
 LEDGER, SEGMENT, EVENT_LOG, META = 2, 3, 4, 5  # enum effect_write_kind
+TIME = 255  # begins each batch
 # The fields of an entry (node/io/store/redo_entry.c): a size in bytes, or None for a field that starts with its size.
-FIELDS = {EVENT_LOG: (None, 56, None), META: (None, None)}
+FIELDS = {EVENT_LOG: (None, 56, None), META: (None, None), TIME: (8,)}
 RECORD_FIELDS = (41, None)
 
 

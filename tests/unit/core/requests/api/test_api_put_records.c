@@ -353,10 +353,10 @@ static void restricted_key_has_a_share_of_the_waiting_runs_of_a_job(void **state
     const struct definition definition = support_definition("backup");
     const struct job *job = support_core_job(core, &definition);
     restrict_bob();
-    for (int64_t first = 0; first < 2100; first += 300) // the last ones are accepted before the share is full
+    for (int64_t first = 0; first < 2100; first += 300) // the step that fills the share accepts all
         put_runs(first, 300);
     assert_int_equal(job->pending.count, 2000);
-    assert_int_equal(job->attempts.count, 2100);
+    assert_int_equal(job->attempts.count, 1800 + 4 * TIME_SHARE_STEP_UNITS);
     struct support_record run = support_run_request(&core->keys, &core->keys.bob, "backup", 3000);
     assert_refused(&run, "waiting manual and backfill runs");
     const struct node_id bob = node_id_of(&core->keys.bob.key);
