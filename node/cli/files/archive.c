@@ -482,6 +482,10 @@ static bool put_file(struct packer *packer, const struct item *item, int fd, con
         return refuse(
             packer, item->path,
             "is a private key, which the job and the peers could read; leave its folder out with --exclude");
+    if (source->ignores == IGNORE_GIT && !item->is_named && safe_path_is_download(fd))
+        return refuse(packer, item->path,
+                      "was put here by a download from a node; leave it out with --exclude or "
+                      ".katydidignore, or check it and use --attach-ignored");
     if (source->is_globs && length > CONTENT_SIZE_MAX - source->sparse_bytes && is_sparse(packer, fd, length))
         return omit(packer, item->path, TOO_SPARSE);
     const uint64_t size = choose_size(source, length);

@@ -358,6 +358,11 @@ int safe_path_mark_download(int fd)
     return is_read_only && fchmod(fd, created.st_mode) != 0 ? -errno : 0;
 }
 
+bool safe_path_is_download(int fd)
+{
+    return fgetxattr(fd, DOWNLOAD_ATTRIBUTE, NULL, 0) >= 0;
+}
+
 const char *safe_path_refuse_download(const char *path)
 {
     return getxattr(path, DOWNLOAD_ATTRIBUTE, NULL, 0) < 0

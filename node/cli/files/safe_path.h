@@ -60,6 +60,7 @@ int safe_path_load(const char *text, size_t size_max,
 // Marks a new file that a node has put among the user's own. A file system without extended attributes keeps
 // no such mark. Returns 0 or -errno.
 int safe_path_mark_download(int fd) WARN_UNUSED;
+bool safe_path_is_download(int fd); // it has that mark
 // Returns why the file that `path` leads to must not be signed if it has that mark, otherwise NULL.
 const char *safe_path_refuse_download(const char *path);
 // Fails if `path`, which katydid has found in `folder` by itself, may be another user's choice: the folder is
