@@ -85,9 +85,10 @@ static bool cancels_too_often(const struct self *self, const struct envelope *en
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(&self->table, job, RUN_REQUEST_CANCEL, row));) {
         const struct node_id other = table_record_signer(row->record);
-        count += node_id_equal(&other, &signer->id);
+        if (node_id_equal(&other, &signer->id) && ++count == SHARE_REQUESTED.budget.count)
+            return true;
     }
-    return count >= SHARE_REQUESTED.budget.count;
+    return false;
 }
 
 const char *audit_gate_find_refusal(const struct self *self, struct bytes record)
