@@ -215,7 +215,7 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("""mkdir -p p src; echo '{katydid: 1, jobs: {planted: {user: root, shell: "true"}}}' >src/day.yml; echo '#!/bin/sh' >src/run.sh""")
         self.sh("cp src/run.sh src/katydid-amd64; katydid cp $U a:$PWD/src/. p")
         for command in "apply p", "apply p/day.yml", "add job $U --script p/run.sh", "upgrade p --node a", "exec $U --attach p -- true":
-            self.assertIn("download from a node", " ".join(self.sh(f"katydid {command} 2>&1 || true").split()), command)
+            self.assertIn("download from a node", " ".join(self.sh(f"katydid {command} 2>&1", 2 if "--script" in command else 1).split()), command)
         self.sh("katydid exec $U --attach p --attach-ignored -- true; katydid exec $U --attach p/run.sh -- true; katydid cp $U p a:$PWD/relayed")
         self.sh("cp p/day.yml checked.yml; katydid apply checked.yml")
         self.sh("katydid cp $U a:$PWD/src/day.yml typed.yml; katydid apply typed.yml; katydid cp $U a:$PWD/src new; katydid apply new")
