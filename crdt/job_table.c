@@ -55,7 +55,7 @@ static int compare_request_by_job(const struct tree_node *node, const void *cont
     const struct table_run_request *request = request_of(node);
     const struct request_key *key = context;
     int order = compare_job_action(node, key);
-    order = order ? order : (request->body.stamp > key->stamp) - (request->body.stamp < key->stamp);
+    order = order ? order : ORDER_OF(request->body.stamp, key->stamp);
     return order ? order : compare_request(&request->by_id, &key->id);
 }
 

@@ -467,13 +467,21 @@ static enum quarantine_cause find_quarantine(const struct self *self, const char
                : QUARANTINE_BY_NOTHING;
 }
 
+// Returns true if a quarantine keeps the row from becoming a job. A job that exists must follow its row.
+static bool is_unread(const struct ingest *ingest, const struct table_job *row, const char *name)
+{
+    const struct quarantine_held_key *held = row->active ? find_held_signer(ingest->self, row->active) : NULL;
+    if (!held || !held->is_unread)
+        return false;
+    const struct job *job = jobs_find(ingest->jobs, name);
+    return !job || !job->row;
+}
+
 void jobs_update(struct ingest *ingest, struct table_job *row)
 {
     char name[NAME_JOB_SIZE];
     table_job_get_name(row, name);
-    const struct quarantine_held_key *held = row->active ? find_held_signer(ingest->self, row->active) : NULL;
-    const struct job *known = jobs_find(ingest->jobs, name);
-    if (held && held->is_unread && !(known && known->row)) // a job that exists must follow its row
+    if (is_unread(ingest, row, name))
         return;
     JOBS_WORK_ON(ingest->jobs, (&(struct job){.name = name, .row = row})); // the real job may not exist yet
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "update");

@@ -241,9 +241,13 @@ static void examine_event(struct pass *pass, const struct job *job, const struct
     const struct ingest *ingest = pass->ingest;
     const bool is_worker = fleet_is_worker(ingest->fleet, &ingest->self->id),
                is_late = is_unseen(ingest, event->expires_ms);
-    if (job && job->row && job->spec.quarantine == QUARANTINE_BY_KEY)
+    if (!job || !job->row)
+        return;
+    if (job->spec.quarantine == QUARANTINE_BY_KEY) {
         count_unrecorded(pass, job);
-    if (!job || !job->row || job->spec.quarantine == QUARANTINE_BY_KEY || !(job->spec.is_per_node || is_late))
+        return;
+    }
+    if (!job->spec.is_per_node && !is_late)
         return;
     JOBS_WORK_ON(ingest->jobs, job);
     struct expired cause = {
